@@ -4,8 +4,8 @@
  *
  * The core resolves nothing. It passes the name in CLUSTER_CONNECT, and the driver looks it up.
  */
-#ifndef CAIRN_CLUSTER_DIAL_H
-#define CAIRN_CLUSTER_DIAL_H
+#ifndef CAIRN_CLUSTER_BUS_DIAL_H
+#define CAIRN_CLUSTER_BUS_DIAL_H
 
 #include "cluster/bus/bus_state.h"
 

@@ -1,8 +1,8 @@
 /*
  * gossip.h - which nodes a message tells about, and what is learnt from what others tell.
  */
-#ifndef CAIRN_CLUSTER_GOSSIP_H
-#define CAIRN_CLUSTER_GOSSIP_H
+#ifndef CAIRN_CLUSTER_BUS_GOSSIP_H
+#define CAIRN_CLUSTER_BUS_GOSSIP_H
 
 #include "cluster/bus/bus_state.h"
 

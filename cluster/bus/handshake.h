@@ -1,8 +1,8 @@
 /*
  * handshake.h - how nodes get to know each other: MEET, ids and addresses, and how they are forgotten.
  */
-#ifndef CAIRN_CLUSTER_HANDSHAKE_H
-#define CAIRN_CLUSTER_HANDSHAKE_H
+#ifndef CAIRN_CLUSTER_BUS_HANDSHAKE_H
+#define CAIRN_CLUSTER_BUS_HANDSHAKE_H
 
 #include "cluster/bus/bus_state.h"
 

@@ -1,8 +1,8 @@
 /*
  * link.h - connections as numbers: one outbound link to every node, inbound ones from peers.
  */
-#ifndef CAIRN_CLUSTER_LINK_H
-#define CAIRN_CLUSTER_LINK_H
+#ifndef CAIRN_CLUSTER_BUS_LINK_H
+#define CAIRN_CLUSTER_BUS_LINK_H
 
 #include "cluster/bus/bus_state.h"
 

@@ -3,8 +3,8 @@
  *
  * Nothing is sent on a link that is not connected.
  */
-#ifndef CAIRN_CLUSTER_MESSAGE_H
-#define CAIRN_CLUSTER_MESSAGE_H
+#ifndef CAIRN_CLUSTER_BUS_MESSAGE_H
+#define CAIRN_CLUSTER_BUS_MESSAGE_H
 
 #include "cluster/bus/bus_state.h"
 

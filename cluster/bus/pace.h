@@ -5,8 +5,8 @@
  * grows with the square of their number. In a large cluster only its replicas watch a master so closely, and they ask the voters to
  * ping it when it falls silent.
  */
-#ifndef CAIRN_CLUSTER_PACE_H
-#define CAIRN_CLUSTER_PACE_H
+#ifndef CAIRN_CLUSTER_BUS_PACE_H
+#define CAIRN_CLUSTER_BUS_PACE_H
 
 #include "cluster/bus/bus_state.h"
 

@@ -7,8 +7,8 @@
  *
  * nodes.conf keeps ballots ("ballots master:candidate:epoch,...", which Redis skips).
  */
-#ifndef CAIRN_CLUSTER_BALLOT_H
-#define CAIRN_CLUSTER_BALLOT_H
+#ifndef CAIRN_CLUSTER_FAILOVER_BALLOT_H
+#define CAIRN_CLUSTER_FAILOVER_BALLOT_H
 
 #include "cluster/failover/failover_state.h"
 

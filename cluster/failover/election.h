@@ -1,8 +1,8 @@
 /*
  * election.h - a replica wants to replace its failed master: the candidate's side. The voter's is vote.h.
  */
-#ifndef CAIRN_CLUSTER_ELECTION_H
-#define CAIRN_CLUSTER_ELECTION_H
+#ifndef CAIRN_CLUSTER_FAILOVER_ELECTION_H
+#define CAIRN_CLUSTER_FAILOVER_ELECTION_H
 
 #include "cluster/failover/failover_state.h"
 

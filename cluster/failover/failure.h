@@ -1,8 +1,8 @@
 /*
  * failure.h - from "I cannot reach it" (PFAIL) to "the cluster cannot reach it" (FAIL), and back.
  */
-#ifndef CAIRN_CLUSTER_FAILURE_H
-#define CAIRN_CLUSTER_FAILURE_H
+#ifndef CAIRN_CLUSTER_FAILOVER_FAILURE_H
+#define CAIRN_CLUSTER_FAILOVER_FAILURE_H
 
 #include "cluster/failover/failover_state.h"
 

@@ -1,8 +1,8 @@
 /*
  * manual.h - an operator's failover: the master holds its writes until its replica has them all and takes over.
  */
-#ifndef CAIRN_CLUSTER_MANUAL_H
-#define CAIRN_CLUSTER_MANUAL_H
+#ifndef CAIRN_CLUSTER_FAILOVER_MANUAL_H
+#define CAIRN_CLUSTER_FAILOVER_MANUAL_H
 
 #include "cluster/failover/failover_state.h"
 

@@ -1,8 +1,8 @@
 /*
  * role.h - this node becomes a replica or a master.
  */
-#ifndef CAIRN_CLUSTER_ROLE_H
-#define CAIRN_CLUSTER_ROLE_H
+#ifndef CAIRN_CLUSTER_FAILOVER_ROLE_H
+#define CAIRN_CLUSTER_FAILOVER_ROLE_H
 
 #include "cluster/failover/failover_state.h"
 

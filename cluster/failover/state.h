@@ -1,8 +1,8 @@
 /*
  * state.h - cluster_state: may this node serve keys?
  */
-#ifndef CAIRN_CLUSTER_STATE_H
-#define CAIRN_CLUSTER_STATE_H
+#ifndef CAIRN_CLUSTER_FAILOVER_STATE_H
+#define CAIRN_CLUSTER_FAILOVER_STATE_H
 
 #include "cluster/failover/failover_state.h"
 

@@ -7,8 +7,8 @@
  * A loss shows at the start: nodes.conf remembers the id of the copy of the data that it belongs to, and the data has another one.
  * nodes.conf keeps the old id until the matter is settled, so a restart does not make the master forget it.
  */
-#ifndef CAIRN_CLUSTER_STEPDOWN_H
-#define CAIRN_CLUSTER_STEPDOWN_H
+#ifndef CAIRN_CLUSTER_FAILOVER_STEPDOWN_H
+#define CAIRN_CLUSTER_FAILOVER_STEPDOWN_H
 
 #include "cluster/failover/failover_state.h"
 

@@ -4,8 +4,8 @@
  * A voter votes once in an epoch, so candidates that stand together split the votes. They take turns instead, by the id of their master.
  * The order only saves time: no guarantee depends on the candidates agreeing on it.
  */
-#ifndef CAIRN_CLUSTER_TURN_H
-#define CAIRN_CLUSTER_TURN_H
+#ifndef CAIRN_CLUSTER_FAILOVER_TURN_H
+#define CAIRN_CLUSTER_FAILOVER_TURN_H
 
 #include "cluster/failover/failover_state.h"
 

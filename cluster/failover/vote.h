@@ -1,8 +1,8 @@
 /*
  * vote.h - the voter's side of an election. The candidate's side is election.h.
  */
-#ifndef CAIRN_CLUSTER_VOTE_H
-#define CAIRN_CLUSTER_VOTE_H
+#ifndef CAIRN_CLUSTER_FAILOVER_VOTE_H
+#define CAIRN_CLUSTER_FAILOVER_VOTE_H
 
 #include "cluster/failover/failover_state.h"
 

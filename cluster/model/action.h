@@ -1,8 +1,8 @@
 /*
  * action.h - the step's list of actions.
  */
-#ifndef CAIRN_CLUSTER_ACTION_H
-#define CAIRN_CLUSTER_ACTION_H
+#ifndef CAIRN_CLUSTER_MODEL_ACTION_H
+#define CAIRN_CLUSTER_MODEL_ACTION_H
 
 #include "cluster/model/core.h"
 

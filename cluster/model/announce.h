@@ -3,8 +3,8 @@
  *
  * The bus extensions and the fields in nodes.conf are those of Valkey 9. Nodes never connect to these addresses.
  */
-#ifndef CAIRN_CLUSTER_ANNOUNCE_H
-#define CAIRN_CLUSTER_ANNOUNCE_H
+#ifndef CAIRN_CLUSTER_MODEL_ANNOUNCE_H
+#define CAIRN_CLUSTER_MODEL_ANNOUNCE_H
 
 #include "base/buf.h"
 #include "cluster/model/step.h"

@@ -3,8 +3,8 @@
  *
  * All integers are big endian. A read view borrows from the message's bytes.
  */
-#ifndef CAIRN_CLUSTER_CODEC_H
-#define CAIRN_CLUSTER_CODEC_H
+#ifndef CAIRN_CLUSTER_MODEL_CODEC_H
+#define CAIRN_CLUSTER_MODEL_CODEC_H
 
 #include "base/buf.h"
 #include "cluster/model/step.h"

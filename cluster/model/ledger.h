@@ -8,8 +8,8 @@
  *
  *     1 shard taken=0-5,7 stale= away=9 leaving=name:shard:10-20 given=name:shard:9 claimed=name:shard:7
  */
-#ifndef CAIRN_CLUSTER_LEDGER_H
-#define CAIRN_CLUSTER_LEDGER_H
+#ifndef CAIRN_CLUSTER_MODEL_LEDGER_H
+#define CAIRN_CLUSTER_MODEL_LEDGER_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -3,8 +3,8 @@
  *
  * Every change that the routing map or nodes.conf shows marks the core accordingly.
  */
-#ifndef CAIRN_CLUSTER_NODE_H
-#define CAIRN_CLUSTER_NODE_H
+#ifndef CAIRN_CLUSTER_MODEL_NODE_H
+#define CAIRN_CLUSTER_MODEL_NODE_H
 
 #include "cluster/model/core.h"
 

@@ -1,8 +1,8 @@
 /*
  * ranges.h - a set of slots as text: "5,7-9", as in nodes.conf and in what a master says to its replicas.
  */
-#ifndef CAIRN_CLUSTER_RANGES_H
-#define CAIRN_CLUSTER_RANGES_H
+#ifndef CAIRN_CLUSTER_MODEL_RANGES_H
+#define CAIRN_CLUSTER_MODEL_RANGES_H
 
 #include "cluster/model/core.h"
 

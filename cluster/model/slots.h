@@ -1,8 +1,8 @@
 /*
  * slots.h - who owns which slot, which slots move, and which ones their owner stopped claiming.
  */
-#ifndef CAIRN_CLUSTER_SLOTS_H
-#define CAIRN_CLUSTER_SLOTS_H
+#ifndef CAIRN_CLUSTER_MODEL_SLOTS_H
+#define CAIRN_CLUSTER_MODEL_SLOTS_H
 
 #include "cluster/model/core.h"
 

@@ -7,8 +7,8 @@
  *
  *     shard:origin:term:serial:mark:node.copy+node.copy:witness+witness+witness
  */
-#ifndef CAIRN_CLUSTER_SYNCSET_H
-#define CAIRN_CLUSTER_SYNCSET_H
+#ifndef CAIRN_CLUSTER_MODEL_SYNCSET_H
+#define CAIRN_CLUSTER_MODEL_SYNCSET_H
 
 #include "base/buf.h"
 #include "base/err.h"

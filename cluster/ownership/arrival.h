@@ -4,8 +4,8 @@
  * nodes.conf remembers them ("arrivingSlots", which Redis skips), so that what had come is dropped whoever crashes: by
  * this node when it starts again, or by a replica of it that is promoted. Only CLAIM makes them this node's.
  */
-#ifndef CAIRN_CLUSTER_ARRIVAL_H
-#define CAIRN_CLUSTER_ARRIVAL_H
+#ifndef CAIRN_CLUSTER_OWNERSHIP_ARRIVAL_H
+#define CAIRN_CLUSTER_OWNERSHIP_ARRIVAL_H
 
 #include "cluster/ownership/ownership_state.h"
 

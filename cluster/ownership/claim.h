@@ -13,8 +13,8 @@
  * A node has one open claim at a time. Its nodes.conf keeps it ("claimedSlots", "claimBasis", which Redis skips), and so do those of its
  * replicas, in case they take over.
  */
-#ifndef CAIRN_CLUSTER_CLAIM_H
-#define CAIRN_CLUSTER_CLAIM_H
+#ifndef CAIRN_CLUSTER_OWNERSHIP_CLAIM_H
+#define CAIRN_CLUSTER_OWNERSHIP_CLAIM_H
 
 #include "cluster/ownership/ownership_state.h"
 #include "cluster/ownership/update.h"

@@ -1,8 +1,8 @@
 /*
  * epoch.h - the cluster's logical clock and the versions of slot claims.
  */
-#ifndef CAIRN_CLUSTER_EPOCH_H
-#define CAIRN_CLUSTER_EPOCH_H
+#ifndef CAIRN_CLUSTER_OWNERSHIP_EPOCH_H
+#define CAIRN_CLUSTER_OWNERSHIP_EPOCH_H
 
 #include "cluster/ownership/ownership_state.h"
 

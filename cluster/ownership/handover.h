@@ -2,8 +2,8 @@
  * handover.h - what both sides of an atomic migration decide: whether slots may arrive, whether they may be claimed, and what the source
  * makes of silence. The jobs are the driver's (server/migration/move.h) and the simulator's; these decisions are the same in both.
  */
-#ifndef CAIRN_CLUSTER_HANDOVER_H
-#define CAIRN_CLUSTER_HANDOVER_H
+#ifndef CAIRN_CLUSTER_OWNERSHIP_HANDOVER_H
+#define CAIRN_CLUSTER_OWNERSHIP_HANDOVER_H
 
 #include "cluster/model/step.h"
 

@@ -10,8 +10,8 @@
  * One more part names the slots whose import SETSLOT NODE has ended, until the source gives them up: the master may die before it has
  * claimed them on the bus. In place of an id it has "taken-" and the master's config epoch, padded with dashes.
  */
-#ifndef CAIRN_CLUSTER_INHERIT_H
-#define CAIRN_CLUSTER_INHERIT_H
+#ifndef CAIRN_CLUSTER_OWNERSHIP_INHERIT_H
+#define CAIRN_CLUSTER_OWNERSHIP_INHERIT_H
 
 #include "cluster/ownership/ownership_state.h"
 

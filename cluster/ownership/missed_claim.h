@@ -4,8 +4,8 @@
  * A master can die after the voters have heard of its new config epoch or its new slots, and before its replica has. Without the epoch,
  * the replica would never get their votes. Without the slots, it would win and leave them with the dead master.
  */
-#ifndef CAIRN_CLUSTER_MISSED_CLAIM_H
-#define CAIRN_CLUSTER_MISSED_CLAIM_H
+#ifndef CAIRN_CLUSTER_OWNERSHIP_MISSED_CLAIM_H
+#define CAIRN_CLUSTER_OWNERSHIP_MISSED_CLAIM_H
 
 #include "cluster/ownership/ownership_state.h"
 

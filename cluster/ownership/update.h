@@ -1,8 +1,8 @@
 /*
  * update.h - the slot update rule: what another node's claim does to the slot map.
  */
-#ifndef CAIRN_CLUSTER_UPDATE_H
-#define CAIRN_CLUSTER_UPDATE_H
+#ifndef CAIRN_CLUSTER_OWNERSHIP_UPDATE_H
+#define CAIRN_CLUSTER_OWNERSHIP_UPDATE_H
 
 #include "cluster/ownership/ownership_state.h"
 

@@ -1,8 +1,8 @@
 /*
  * ledger_priv.h - the core's ledger from inside: ledger_rules.c changes it, and ledger_map.c applies it to the slot map.
  */
-#ifndef CAIRN_CLUSTER_LEDGER_PRIV_H
-#define CAIRN_CLUSTER_LEDGER_PRIV_H
+#ifndef CAIRN_CLUSTER_SYNC_LEDGER_PRIV_H
+#define CAIRN_CLUSTER_SYNC_LEDGER_PRIV_H
 
 #include "cluster/sync/ledger_rules.h"
 #include "cluster/sync/sync_state.h"

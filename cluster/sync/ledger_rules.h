@@ -5,8 +5,8 @@
  * to the log. When every member of the in-sync set has it, the driver reports LEDGER_COMMITTED. The driver of a replica passes what it
  * finds in the stream to ledger_load.
  */
-#ifndef CAIRN_CLUSTER_LEDGER_RULES_H
-#define CAIRN_CLUSTER_LEDGER_RULES_H
+#ifndef CAIRN_CLUSTER_SYNC_LEDGER_RULES_H
+#define CAIRN_CLUSTER_SYNC_LEDGER_RULES_H
 
 #include "cluster/model/ledger.h"
 #include "cluster/model/step.h"

@@ -1,8 +1,8 @@
 /*
  * roster.h - the master of a term changes its record: members join and are dropped, witnesses are replaced (rules 7 to 10, 17, 18).
  */
-#ifndef CAIRN_CLUSTER_ROSTER_H
-#define CAIRN_CLUSTER_ROSTER_H
+#ifndef CAIRN_CLUSTER_SYNC_ROSTER_H
+#define CAIRN_CLUSTER_SYNC_ROSTER_H
 
 #include "cluster/sync/sync_state.h"
 

@@ -3,8 +3,8 @@
  *
  * A request always carries the record of this node's own entry. Whoever changes that record begins a new round.
  */
-#ifndef CAIRN_CLUSTER_ROUND_H
-#define CAIRN_CLUSTER_ROUND_H
+#ifndef CAIRN_CLUSTER_SYNC_ROUND_H
+#define CAIRN_CLUSTER_SYNC_ROUND_H
 
 #include "cluster/sync/sync_state.h"
 

@@ -5,8 +5,8 @@
  * replies. The core speaks through one action, CLUSTER_SYNC. The driver speaks through CLUSTER_EVENT_SYNC and through three fields of
  * struct cluster_replication.
  */
-#ifndef CAIRN_CLUSTER_SYNC_H
-#define CAIRN_CLUSTER_SYNC_H
+#ifndef CAIRN_CLUSTER_SYNC_SYNC_H
+#define CAIRN_CLUSTER_SYNC_SYNC_H
 
 #include "cluster/model/syncset.h"
 

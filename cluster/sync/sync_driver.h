@@ -1,8 +1,8 @@
 /*
  * sync_driver.h - the core's side of sync.h: the driver's events, and the view.
  */
-#ifndef CAIRN_CLUSTER_SYNC_DRIVER_H
-#define CAIRN_CLUSTER_SYNC_DRIVER_H
+#ifndef CAIRN_CLUSTER_SYNC_SYNC_DRIVER_H
+#define CAIRN_CLUSTER_SYNC_SYNC_DRIVER_H
 
 #include "cluster/sync/sync_state.h"
 

@@ -1,8 +1,8 @@
 /*
  * sync_role.h - the record outranks the slot map (rule 12): what roles and claims may do to a synchronous shard.
  */
-#ifndef CAIRN_CLUSTER_SYNC_ROLE_H
-#define CAIRN_CLUSTER_SYNC_ROLE_H
+#ifndef CAIRN_CLUSTER_SYNC_SYNC_ROLE_H
+#define CAIRN_CLUSTER_SYNC_SYNC_ROLE_H
 
 #include "cluster/sync/sync_state.h"
 

@@ -3,8 +3,8 @@
  *
  * Comments cite the rules of docs/internals/sync-replication.md as "rule 5".
  */
-#ifndef CAIRN_CLUSTER_SYNC_SHARD_H
-#define CAIRN_CLUSTER_SYNC_SHARD_H
+#ifndef CAIRN_CLUSTER_SYNC_SYNC_SHARD_H
+#define CAIRN_CLUSTER_SYNC_SYNC_SHARD_H
 
 #include "cluster/sync/sync_state.h"
 

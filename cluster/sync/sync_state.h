@@ -1,8 +1,8 @@
 /*
  * sync_state.h - the core's state of synchronous replication, c->sync->
  */
-#ifndef CAIRN_CLUSTER_SYNC_STATE_H
-#define CAIRN_CLUSTER_SYNC_STATE_H
+#ifndef CAIRN_CLUSTER_SYNC_SYNC_STATE_H
+#define CAIRN_CLUSTER_SYNC_SYNC_STATE_H
 
 #include "cluster/model/node.h"
 #include "cluster/sync/sync.h"

@@ -1,8 +1,8 @@
 /*
  * term.h - this node asks for a term of its shard, wins it, and loses it (rules 3 and 5 to 7).
  */
-#ifndef CAIRN_CLUSTER_TERM_H
-#define CAIRN_CLUSTER_TERM_H
+#ifndef CAIRN_CLUSTER_SYNC_TERM_H
+#define CAIRN_CLUSTER_SYNC_TERM_H
 
 #include "cluster/sync/sync_state.h"
 

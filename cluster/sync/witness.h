@@ -3,8 +3,8 @@
  *
  * nodes.conf has them as "syncRecords promise/record,...". A star marks the entry of the node's own shard.
  */
-#ifndef CAIRN_CLUSTER_WITNESS_H
-#define CAIRN_CLUSTER_WITNESS_H
+#ifndef CAIRN_CLUSTER_SYNC_WITNESS_H
+#define CAIRN_CLUSTER_SYNC_WITNESS_H
 
 #include "cluster/sync/sync_state.h"
 

@@ -1,8 +1,8 @@
 /*
  * witness_choice.h - which nodes a master wants as its witnesses, and the next step towards them (rule 10).
  */
-#ifndef CAIRN_CLUSTER_WITNESS_CHOICE_H
-#define CAIRN_CLUSTER_WITNESS_CHOICE_H
+#ifndef CAIRN_CLUSTER_SYNC_WITNESS_CHOICE_H
+#define CAIRN_CLUSTER_SYNC_WITNESS_CHOICE_H
 
 #include "cluster/sync/sync_state.h"
 

@@ -1,8 +1,8 @@
 /*
  * tables.h - the tables of all commands. CMakeLists.txt generates the list from the names of the source files.
  */
-#ifndef CAIRN_SERVER_TABLES_H
-#define CAIRN_SERVER_TABLES_H
+#ifndef CAIRN_SERVER_CMD_TABLES_H
+#define CAIRN_SERVER_CMD_TABLES_H
 
 #include "server/run/command.h"
 

@@ -4,8 +4,8 @@
  * A seek in the store costs as much as five look-ups, and keys that expire one after the other are in different slots. So one seek also
  * reads the hints of the next seconds, and the slot keeps them. All functions need the slot locked.
  */
-#ifndef CAIRN_ENGINE_SET_HINTS_H
-#define CAIRN_ENGINE_SET_HINTS_H
+#ifndef CAIRN_ENGINE_SET_CACHE_HINTS_H
+#define CAIRN_ENGINE_SET_CACHE_HINTS_H
 
 #include "base/err.h"
 #include "base/slice.h"

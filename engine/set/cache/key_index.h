@@ -12,8 +12,8 @@
  *
  * Unless a function says otherwise, the caller holds the slot's lock.
  */
-#ifndef CAIRN_ENGINE_SET_KEY_INDEX_H
-#define CAIRN_ENGINE_SET_KEY_INDEX_H
+#ifndef CAIRN_ENGINE_SET_CACHE_KEY_INDEX_H
+#define CAIRN_ENGINE_SET_CACHE_KEY_INDEX_H
 
 #include "base/buf.h"
 #include "base/clock.h"

@@ -4,8 +4,8 @@
  * The data set is what clients have stored, in memory or not. It is weighed as it changes (weight.c); a thread evicts keys before the
  * bound is reached (evictor.c). Without a bound no total is kept.
  */
-#ifndef CAIRN_ENGINE_SET_MAXDATA_H
-#define CAIRN_ENGINE_SET_MAXDATA_H
+#ifndef CAIRN_ENGINE_SET_CACHE_MAXDATA_H
+#define CAIRN_ENGINE_SET_CACHE_MAXDATA_H
 
 #include <stdbool.h>
 #include <stdint.h>

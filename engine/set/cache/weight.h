@@ -1,8 +1,8 @@
 /*
  * weight.h - the size of the data set in bytes, which maxdata limits.
  */
-#ifndef CAIRN_ENGINE_SET_WEIGHT_PRIV_H
-#define CAIRN_ENGINE_SET_WEIGHT_PRIV_H
+#ifndef CAIRN_ENGINE_SET_CACHE_WEIGHT_H
+#define CAIRN_ENGINE_SET_CACHE_WEIGHT_H
 
 #include "engine/set/cache/cache.h"
 

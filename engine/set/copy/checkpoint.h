@@ -10,8 +10,8 @@
  * The copy is of one history: positions, last changes, ids and counts mean the same in both places.
  * Threads: any that may wait for the disk and holds no slot.
  */
-#ifndef CAIRN_ENGINE_SET_CHECKPOINT_H
-#define CAIRN_ENGINE_SET_CHECKPOINT_H
+#ifndef CAIRN_ENGINE_SET_COPY_CHECKPOINT_H
+#define CAIRN_ENGINE_SET_COPY_CHECKPOINT_H
 
 #include "base/err.h"
 #include "base/types.h"

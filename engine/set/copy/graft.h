@@ -11,8 +11,8 @@
  *
  * Threads: one user at a time, which may wait for the disk and holds no slot.
  */
-#ifndef CAIRN_ENGINE_SET_GRAFT_H
-#define CAIRN_ENGINE_SET_GRAFT_H
+#ifndef CAIRN_ENGINE_SET_COPY_GRAFT_H
+#define CAIRN_ENGINE_SET_COPY_GRAFT_H
 
 #include "base/err.h"
 #include "base/slice.h"

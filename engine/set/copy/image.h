@@ -8,8 +8,8 @@
  * With that log it is a data folder that was left by a crash at that position: the next start replays it.
  * Threads: any that may wait for the disk and holds no slot.
  */
-#ifndef CAIRN_ENGINE_SET_IMAGE_H
-#define CAIRN_ENGINE_SET_IMAGE_H
+#ifndef CAIRN_ENGINE_SET_COPY_IMAGE_H
+#define CAIRN_ENGINE_SET_COPY_IMAGE_H
 
 #include "base/err.h"
 #include "base/types.h"

@@ -5,8 +5,8 @@
  * What the log gets is ordinary effects (script.h), so a crash at any moment is redone from them, and replicas need nothing
  * else. Threads: any that may wait for the disk and holds no slot.
  */
-#ifndef CAIRN_ENGINE_SET_RANGE_H
-#define CAIRN_ENGINE_SET_RANGE_H
+#ifndef CAIRN_ENGINE_SET_COPY_RANGE_H
+#define CAIRN_ENGINE_SET_COPY_RANGE_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -10,8 +10,8 @@
  *     script_end(&s);                                 then the frames are whole
  *     lsn_t base = script_append(&s, i, journal);     frame i goes into the log
  */
-#ifndef CAIRN_ENGINE_SET_SCRIPT_H
-#define CAIRN_ENGINE_SET_SCRIPT_H
+#ifndef CAIRN_ENGINE_SET_COPY_SCRIPT_H
+#define CAIRN_ENGINE_SET_COPY_SCRIPT_H
 
 #include "base/buf.h"
 #include "engine/set/slot/journal.h"

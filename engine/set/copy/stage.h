@@ -11,8 +11,8 @@
  *
  * Threads: one user at a time; the three calls with a set may wait, with no slot locked.
  */
-#ifndef CAIRN_ENGINE_SET_STAGE_H
-#define CAIRN_ENGINE_SET_STAGE_H
+#ifndef CAIRN_ENGINE_SET_COPY_STAGE_H
+#define CAIRN_ENGINE_SET_COPY_STAGE_H
 
 #include "base/err.h"
 #include "base/types.h"

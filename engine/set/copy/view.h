@@ -16,8 +16,8 @@
  *             }
  *     set_view_close(v);
  */
-#ifndef CAIRN_ENGINE_SET_VIEW_H
-#define CAIRN_ENGINE_SET_VIEW_H
+#ifndef CAIRN_ENGINE_SET_COPY_VIEW_H
+#define CAIRN_ENGINE_SET_COPY_VIEW_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -5,8 +5,8 @@
  * those of other slots. So candidates are measured against a survey of all slots. A survey needs no read from the store, because the
  * times of use are in memory even where the names of the keys are not (key_index.h).
  */
-#ifndef CAIRN_ENGINE_SET_LRU_H
-#define CAIRN_ENGINE_SET_LRU_H
+#ifndef CAIRN_ENGINE_SET_MAINTAIN_LRU_H
+#define CAIRN_ENGINE_SET_MAINTAIN_LRU_H
 
 #include "engine/set/maintain/sample.h"
 

@@ -3,8 +3,8 @@
  *
  * Any thread may call these functions. They do not wait: a background thread does the work.
  */
-#ifndef CAIRN_ENGINE_SET_RECLAIM_H
-#define CAIRN_ENGINE_SET_RECLAIM_H
+#ifndef CAIRN_ENGINE_SET_MAINTAIN_RECLAIM_H
+#define CAIRN_ENGINE_SET_MAINTAIN_RECLAIM_H
 
 #include <stdbool.h>
 #include <stdint.h>

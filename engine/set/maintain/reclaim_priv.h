@@ -1,8 +1,8 @@
 /*
  * reclaim_priv.h - what the thinner's thread needs to run compactions (reclaim.c) and to decide when one is due (reclaim_due.c).
  */
-#ifndef CAIRN_ENGINE_SET_RECLAIM_PRIV_H
-#define CAIRN_ENGINE_SET_RECLAIM_PRIV_H
+#ifndef CAIRN_ENGINE_SET_MAINTAIN_RECLAIM_PRIV_H
+#define CAIRN_ENGINE_SET_MAINTAIN_RECLAIM_PRIV_H
 
 #include "engine/set/txn/internal.h"
 

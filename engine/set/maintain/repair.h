@@ -1,8 +1,8 @@
 /*
  * repair.h - the keys that damaged files of the store make unreadable: listing them, replacing single ones, and giving up all of them.
  */
-#ifndef CAIRN_ENGINE_SET_REPAIR_H
-#define CAIRN_ENGINE_SET_REPAIR_H
+#ifndef CAIRN_ENGINE_SET_MAINTAIN_REPAIR_H
+#define CAIRN_ENGINE_SET_MAINTAIN_REPAIR_H
 
 #include "base/err.h"
 #include "base/slice.h"

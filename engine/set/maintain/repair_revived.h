@@ -7,8 +7,8 @@
  *     would remove the elements.
  * (2) Nodes of its rank counts. Older nodes would give wrong ranks, so the root is deleted, and the next query has the counts rebuilt.
  */
-#ifndef CAIRN_ENGINE_SET_REPAIR_REVIVED_H
-#define CAIRN_ENGINE_SET_REPAIR_REVIVED_H
+#ifndef CAIRN_ENGINE_SET_MAINTAIN_REPAIR_REVIVED_H
+#define CAIRN_ENGINE_SET_MAINTAIN_REPAIR_REVIVED_H
 
 #include "engine/set/txn/internal.h"
 #include "engine/store/salvage.h"

@@ -1,8 +1,8 @@
 /*
  * sample.h - a sample of the keys, in memory and in the store, ranked by how well they suit the eviction policy. For one thread.
  */
-#ifndef CAIRN_ENGINE_SET_SAMPLE_H
-#define CAIRN_ENGINE_SET_SAMPLE_H
+#ifndef CAIRN_ENGINE_SET_MAINTAIN_SAMPLE_H
+#define CAIRN_ENGINE_SET_MAINTAIN_SAMPLE_H
 
 #include "engine/set/txn/internal.h"
 

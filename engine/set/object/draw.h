@@ -4,8 +4,8 @@
  * The store has no index by rank, and the row after a random hash is not a uniform choice: each row's chance would be the gap before it.
  * draw.c explains the method. It does no I/O of its own.
  */
-#ifndef CAIRN_ENGINE_SET_DRAW_H
-#define CAIRN_ENGINE_SET_DRAW_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_DRAW_H
+#define CAIRN_ENGINE_SET_OBJECT_DRAW_H
 
 #include "base/err.h"
 #include "base/rng.h"

@@ -16,8 +16,8 @@
  *
  * Everything here is guarded by the slot's lock, except that the writer reads what is flying without it.
  */
-#ifndef CAIRN_ENGINE_SET_ELEMENTS_H
-#define CAIRN_ENGINE_SET_ELEMENTS_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_ELEMENTS_H
+#define CAIRN_ENGINE_SET_OBJECT_ELEMENTS_H
 
 #include "base/buf.h"
 #include "base/prefetch.h"

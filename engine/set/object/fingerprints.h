@@ -3,8 +3,8 @@
  *
  * An entry takes 10 bytes, or 18 in a table with details. The caller guards the table and decides when it grows.
  */
-#ifndef CAIRN_ENGINE_SET_FINGERPRINTS_H
-#define CAIRN_ENGINE_SET_FINGERPRINTS_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_FINGERPRINTS_H
+#define CAIRN_ENGINE_SET_OBJECT_FINGERPRINTS_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -15,8 +15,8 @@
  * The types read and write key, value, count, marks and form, and tell the transaction (txn_changed); the rest is the
  * working set's.
  */
-#ifndef CAIRN_ENGINE_SET_OBJ_H
-#define CAIRN_ENGINE_SET_OBJ_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_OBJ_H
+#define CAIRN_ENGINE_SET_OBJECT_OBJ_H
 
 #include "base/slice.h"
 #include "base/types.h"

@@ -1,8 +1,8 @@
 /*
  * obj_state.h - the state and the accounting of an object, which the working set keeps and the data types do not see.
  */
-#ifndef CAIRN_ENGINE_SET_OBJ_PRIV_H
-#define CAIRN_ENGINE_SET_OBJ_PRIV_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_OBJ_STATE_H
+#define CAIRN_ENGINE_SET_OBJECT_OBJ_STATE_H
 
 #include "base/prefetch.h"
 #include "engine/set/object/obj.h"

@@ -6,8 +6,8 @@
  * from the nearer end, side by side in memory: 1 M members are some 10,000 blocks, a microsecond or two.
  * Guarded by the slot's lock. Elements are borrowed: whoever replaces or frees one tells the order first.
  */
-#ifndef CAIRN_ENGINE_SET_ORDER_H
-#define CAIRN_ENGINE_SET_ORDER_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_ORDER_H
+#define CAIRN_ENGINE_SET_OBJECT_ORDER_H
 
 #include "base/slice.h"
 

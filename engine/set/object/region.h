@@ -1,8 +1,8 @@
 /*
  * region.h - chooses a random part of the regions of memory, so that evicting everything in them empties whole pages (sweep.c).
  */
-#ifndef CAIRN_ENGINE_SET_REGION_H
-#define CAIRN_ENGINE_SET_REGION_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_REGION_H
+#define CAIRN_ENGINE_SET_OBJECT_REGION_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -12,8 +12,8 @@
  * (2) Removing rows does not move the edge. So a walk that goes on in the store begins after the rows that were removed.
  * (3) It is a cache, and may be freed whenever no walk is open. The slot's lock guards it.
  */
-#ifndef CAIRN_ENGINE_SET_SCORE_WINDOW_H
-#define CAIRN_ENGINE_SET_SCORE_WINDOW_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_SCORE_WINDOW_H
+#define CAIRN_ENGINE_SET_OBJECT_SCORE_WINDOW_H
 
 #include "base/err.h"
 #include "base/slice.h"

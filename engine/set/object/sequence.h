@@ -3,8 +3,8 @@
  *
  * Fill it, sort it, and then read it once. One sequence holds either copies or elements of a table, never both.
  */
-#ifndef CAIRN_ENGINE_SET_SEQUENCE_H
-#define CAIRN_ENGINE_SET_SEQUENCE_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_SEQUENCE_H
+#define CAIRN_ENGINE_SET_OBJECT_SEQUENCE_H
 
 #include "base/slice.h"
 #include "base/types.h"

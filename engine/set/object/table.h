@@ -3,8 +3,8 @@
  *
  * The caller guards it. All zero is an empty table.
  */
-#ifndef CAIRN_ENGINE_SET_TABLE_H
-#define CAIRN_ENGINE_SET_TABLE_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_TABLE_H
+#define CAIRN_ENGINE_SET_OBJECT_TABLE_H
 
 #include "engine/set/object/obj.h"
 

@@ -4,8 +4,8 @@
  * The seconds go round every half year. The count is Redis' LFU counter: the more it has, the rarer it grows, and it falls with the
  * minutes without a use. Only an LFU policy lets it grow.
  */
-#ifndef CAIRN_ENGINE_SET_USAGE_H
-#define CAIRN_ENGINE_SET_USAGE_H
+#ifndef CAIRN_ENGINE_SET_OBJECT_USAGE_H
+#define CAIRN_ENGINE_SET_OBJECT_USAGE_H
 
 #include "base/rng.h"
 #include "engine/set/object/obj.h"

@@ -1,8 +1,8 @@
 /*
  * counts.h - the number of keys and of expiries in each slot and database.
  */
-#ifndef CAIRN_ENGINE_SET_COUNTS_PRIV_H
-#define CAIRN_ENGINE_SET_COUNTS_PRIV_H
+#ifndef CAIRN_ENGINE_SET_SLOT_COUNTS_H
+#define CAIRN_ENGINE_SET_SLOT_COUNTS_H
 
 #include "engine/set/slot/shared.h"
 

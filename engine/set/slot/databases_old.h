@@ -2,8 +2,8 @@
  * databases_old.h - the order of databases as stores of earlier versions have it, where the stage of a full sync was the databases
  * behind those that the setting `databases` allowed.
  */
-#ifndef CAIRN_ENGINE_SET_DATABASES_OLD_H
-#define CAIRN_ENGINE_SET_DATABASES_OLD_H
+#ifndef CAIRN_ENGINE_SET_SLOT_DATABASES_OLD_H
+#define CAIRN_ENGINE_SET_SLOT_DATABASES_OLD_H
 
 #include "base/err.h"
 #include "base/types.h"

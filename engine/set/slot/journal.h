@@ -4,8 +4,8 @@
  * Positions (lsn_t) count the bytes of the effects' RESP text since the beginning of this history, as replicas count
  * them: an effect's position is that behind its last byte, so the first effect's is its length, and 0 means none.
  */
-#ifndef CAIRN_ENGINE_SET_JOURNAL_H
-#define CAIRN_ENGINE_SET_JOURNAL_H
+#ifndef CAIRN_ENGINE_SET_SLOT_JOURNAL_H
+#define CAIRN_ENGINE_SET_SLOT_JOURNAL_H
 
 #include "base/err.h"
 #include "base/slice.h"

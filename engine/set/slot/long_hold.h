@@ -4,8 +4,8 @@
  * The holder does nothing for this. The first thread that has to wait notes the time, and the end of a transaction clears that note. So a
  * slot that many short commands compete for is not held for long. See docs/internals/transactions.md, "Long commands".
  */
-#ifndef CAIRN_ENGINE_SET_LONG_HOLD_H
-#define CAIRN_ENGINE_SET_LONG_HOLD_H
+#ifndef CAIRN_ENGINE_SET_SLOT_LONG_HOLD_H
+#define CAIRN_ENGINE_SET_SLOT_LONG_HOLD_H
 
 #include <stdatomic.h>
 #include <stdbool.h>

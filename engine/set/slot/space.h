@@ -1,8 +1,8 @@
 /*
  * space.h - one database in memory: its slots, and the bits that say which of them are in use.
  */
-#ifndef CAIRN_ENGINE_SET_SPACE_PRIV_H
-#define CAIRN_ENGINE_SET_SPACE_PRIV_H
+#ifndef CAIRN_ENGINE_SET_SLOT_SPACE_H
+#define CAIRN_ENGINE_SET_SLOT_SPACE_H
 
 #include "base/hash.h"
 #include "base/prefetch.h"

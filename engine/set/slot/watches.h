@@ -4,8 +4,8 @@
  * A key that exists has the position of its last change, which is enough to see any later change. A missing key has no such place, so
  * whoever watches one registers its name here.
  */
-#ifndef CAIRN_ENGINE_SET_WATCHES_H
-#define CAIRN_ENGINE_SET_WATCHES_H
+#ifndef CAIRN_ENGINE_SET_SLOT_WATCHES_H
+#define CAIRN_ENGINE_SET_SLOT_WATCHES_H
 
 #include "engine/set/object/obj.h"
 

@@ -1,8 +1,8 @@
 /*
  * bounds.h - what keeps the memory of one transaction bounded, however large its keys are. See docs/internals/memory.md.
  */
-#ifndef CAIRN_ENGINE_SET_BOUNDS_H
-#define CAIRN_ENGINE_SET_BOUNDS_H
+#ifndef CAIRN_ENGINE_SET_TXN_BOUNDS_H
+#define CAIRN_ENGINE_SET_TXN_BOUNDS_H
 
 #include "engine/set/txn/txn.h"
 

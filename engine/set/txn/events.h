@@ -7,8 +7,8 @@
  * A command's event stands in the table of server/run/events.c, and is reported for each key that the command has changed; "del"
  * follows by itself when the key has gone. What does not fit a row calls txn_event. While nobody listens all of this costs a branch.
  */
-#ifndef CAIRN_ENGINE_SET_EVENTS_H
-#define CAIRN_ENGINE_SET_EVENTS_H
+#ifndef CAIRN_ENGINE_SET_TXN_EVENTS_H
+#define CAIRN_ENGINE_SET_TXN_EVENTS_H
 
 #include "base/slice.h"
 #include "base/types.h"

@@ -5,8 +5,8 @@
  * the request (server/run/oversize.h). A command asks itself if it logs stored data, or repeats a name in many effects.
  * Replay refuses nothing.
  */
-#ifndef CAIRN_ENGINE_SET_FRAME_LIMIT_H
-#define CAIRN_ENGINE_SET_FRAME_LIMIT_H
+#ifndef CAIRN_ENGINE_SET_TXN_FRAME_LIMIT_H
+#define CAIRN_ENGINE_SET_TXN_FRAME_LIMIT_H
 
 #include "base/err.h"
 

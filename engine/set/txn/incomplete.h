@@ -5,8 +5,8 @@
  * is overwritten, is deleted or expires. Only replay finds it. Its existence and its expiry follow the log, so the counts stay exact.
  * The store must be marked first (store_set_incomplete), which tells the repair to search for these keys.
  */
-#ifndef CAIRN_ENGINE_SET_INCOMPLETE_H
-#define CAIRN_ENGINE_SET_INCOMPLETE_H
+#ifndef CAIRN_ENGINE_SET_TXN_INCOMPLETE_H
+#define CAIRN_ENGINE_SET_TXN_INCOMPLETE_H
 
 #include "base/err.h"
 #include "base/slice.h"

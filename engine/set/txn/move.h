@@ -3,8 +3,8 @@
  *
  * The log gets "MOVE key db" and "DEL key" in the old database, and "TOUCH key" in the new one. The rows are copied in the background.
  */
-#ifndef CAIRN_ENGINE_SET_MOVE_H
-#define CAIRN_ENGINE_SET_MOVE_H
+#ifndef CAIRN_ENGINE_SET_TXN_MOVE_H
+#define CAIRN_ENGINE_SET_TXN_MOVE_H
 
 #include "engine/set/txn/txn.h"
 #include "engine/set/writer/durable.h"

@@ -3,8 +3,8 @@
  *
  * They do not read a string from disk if the index of cold keys (key_index.h) knows it.
  */
-#ifndef CAIRN_ENGINE_SET_OVERWRITE_H
-#define CAIRN_ENGINE_SET_OVERWRITE_H
+#ifndef CAIRN_ENGINE_SET_TXN_OVERWRITE_H
+#define CAIRN_ENGINE_SET_TXN_OVERWRITE_H
 
 #include "engine/set/txn/txn.h"
 

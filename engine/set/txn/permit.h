@@ -4,8 +4,8 @@
  * bounds.h limits the memory of one transaction, but a node has dozens of threads. A transaction therefore needs a permit as soon as its
  * work outgrows a small allowance. It keeps the permit until it ends.
  */
-#ifndef CAIRN_ENGINE_SET_PERMIT_H
-#define CAIRN_ENGINE_SET_PERMIT_H
+#ifndef CAIRN_ENGINE_SET_TXN_PERMIT_H
+#define CAIRN_ENGINE_SET_TXN_PERMIT_H
 
 #include "base/err.h"
 

@@ -1,8 +1,8 @@
 /*
  * permit_priv.h - the state of the permits (permit.h), and what the rest of the working set calls.
  */
-#ifndef CAIRN_ENGINE_SET_PERMIT_PRIV_H
-#define CAIRN_ENGINE_SET_PERMIT_PRIV_H
+#ifndef CAIRN_ENGINE_SET_TXN_PERMIT_PRIV_H
+#define CAIRN_ENGINE_SET_TXN_PERMIT_PRIV_H
 
 #include "base/types.h"
 #include "engine/set/txn/permit.h"

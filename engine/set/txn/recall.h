@@ -4,8 +4,8 @@
  * During a recall, a client's transaction gives up with ERR_BUSY if it has changed nothing and one of its slots is held for long
  * (long_hold.h). The executor keeps that request until the recall is over and then runs it again, so the client only notices the delay.
  */
-#ifndef CAIRN_ENGINE_SET_RECALL_H
-#define CAIRN_ENGINE_SET_RECALL_H
+#ifndef CAIRN_ENGINE_SET_TXN_RECALL_H
+#define CAIRN_ENGINE_SET_TXN_RECALL_H
 
 #include <stdbool.h>
 

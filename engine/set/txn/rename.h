@@ -1,8 +1,8 @@
 /*
  * rename.h - gives a value another name without reading, copying or logging its elements.
  */
-#ifndef CAIRN_ENGINE_SET_RENAME_H
-#define CAIRN_ENGINE_SET_RENAME_H
+#ifndef CAIRN_ENGINE_SET_TXN_RENAME_H
+#define CAIRN_ENGINE_SET_TXN_RENAME_H
 
 #include "engine/set/txn/txn.h"
 

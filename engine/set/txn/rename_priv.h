@@ -1,8 +1,8 @@
 /*
  * rename_priv.h - what commits and replay must do for keys that are renamed (rename.c) or moved (move.c).
  */
-#ifndef CAIRN_ENGINE_SET_RENAME_PRIV_H
-#define CAIRN_ENGINE_SET_RENAME_PRIV_H
+#ifndef CAIRN_ENGINE_SET_TXN_RENAME_PRIV_H
+#define CAIRN_ENGINE_SET_TXN_RENAME_PRIV_H
 
 #include "engine/set/txn/txn_priv.h"
 

@@ -17,8 +17,8 @@
  *     key disappear, also the removal of its last element, goes through txn_delete and needs no further effect.
  * (4) A collection never stays empty: when its last element goes, call txn_delete.
  */
-#ifndef CAIRN_ENGINE_SET_TXN_H
-#define CAIRN_ENGINE_SET_TXN_H
+#ifndef CAIRN_ENGINE_SET_TXN_TXN_H
+#define CAIRN_ENGINE_SET_TXN_TXN_H
 
 #include "base/buf.h"
 #include "base/err.h"

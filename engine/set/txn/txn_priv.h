@@ -1,8 +1,8 @@
 /*
  * txn_priv.h - a transaction from inside, and the steps from its start to its commit. engine/set/README.md has the lock order.
  */
-#ifndef CAIRN_ENGINE_SET_TXN_PRIV_H
-#define CAIRN_ENGINE_SET_TXN_PRIV_H
+#ifndef CAIRN_ENGINE_SET_TXN_TXN_PRIV_H
+#define CAIRN_ENGINE_SET_TXN_TXN_PRIV_H
 
 #include "engine/set/txn/internal.h"
 #include "engine/set/txn/permit_priv.h"

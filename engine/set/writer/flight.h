@@ -6,8 +6,8 @@
  * One user, under the set's `pass`. Kept from pass to pass, while they follow each other: fresh memory for each would be a tenth
  * of the writer's time in page faults (perf).
  */
-#ifndef CAIRN_ENGINE_SET_FLIGHT_H
-#define CAIRN_ENGINE_SET_FLIGHT_H
+#ifndef CAIRN_ENGINE_SET_WRITER_FLIGHT_H
+#define CAIRN_ENGINE_SET_WRITER_FLIGHT_H
 
 #include "engine/set/writer/writer.h"
 

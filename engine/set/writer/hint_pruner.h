@@ -5,8 +5,8 @@
  * may be months later, and it does not look at hints on a replica or while all keys are in memory. So a slot is pruned when it has more
  * than about two hints for each key. The writer does this between its passes, so that writes cannot outrun it.
  */
-#ifndef CAIRN_ENGINE_SET_HINT_PRUNER_H
-#define CAIRN_ENGINE_SET_HINT_PRUNER_H
+#ifndef CAIRN_ENGINE_SET_WRITER_HINT_PRUNER_H
+#define CAIRN_ENGINE_SET_WRITER_HINT_PRUNER_H
 
 #include "engine/set/writer/writer.h"
 

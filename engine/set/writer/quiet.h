@@ -1,8 +1,8 @@
 /*
  * quiet.h - lets a background thread wake up less often while nothing is written. Wake-ups are most of what an idle node costs.
  */
-#ifndef CAIRN_ENGINE_SET_QUIET_H
-#define CAIRN_ENGINE_SET_QUIET_H
+#ifndef CAIRN_ENGINE_SET_WRITER_QUIET_H
+#define CAIRN_ENGINE_SET_WRITER_QUIET_H
 
 #include "base/clock.h"
 #include "engine/set/writer/writer.h"

@@ -9,8 +9,8 @@
  * (2) If the root exists, the tree is exact. A set may have no tree: it is small, or older than format 5, or its tree could not be read.
  * (3) While a tree is built for existing rows, its last run may have any length.
  */
-#ifndef CAIRN_ENGINE_SET_RANK_TREE_H
-#define CAIRN_ENGINE_SET_RANK_TREE_H
+#ifndef CAIRN_ENGINE_SET_WRITER_RANK_TREE_H
+#define CAIRN_ENGINE_SET_WRITER_RANK_TREE_H
 
 #include "engine/key/rank_node.h"
 #include "engine/set/object/elements.h"

@@ -4,8 +4,8 @@
  * That needs their slot's lock. If a long command has taken the slot since they were picked, they are set aside, so that the flight can be
  * used for other slots. They are settled before anything else of their slot is picked, and before `pass` is released.
  */
-#ifndef CAIRN_ENGINE_SET_SETTLE_H
-#define CAIRN_ENGINE_SET_SETTLE_H
+#ifndef CAIRN_ENGINE_SET_WRITER_SETTLE_H
+#define CAIRN_ENGINE_SET_WRITER_SETTLE_H
 
 #include "engine/set/writer/flight.h"
 

@@ -4,8 +4,8 @@
  * For rows under an id that no record names yet (early.c, transfer_copy.c). Such rows may become durable at any time, ahead of the log.
  * One thread uses a struct sorted_files at a time.
  */
-#ifndef CAIRN_ENGINE_SET_SORTED_FILES_H
-#define CAIRN_ENGINE_SET_SORTED_FILES_H
+#ifndef CAIRN_ENGINE_SET_WRITER_SORTED_FILES_H
+#define CAIRN_ENGINE_SET_WRITER_SORTED_FILES_H
 
 #include "base/buf.h"
 #include "engine/store/store.h"

@@ -17,8 +17,8 @@
  * (4) Whoever stops the world completes and releases all transfers first. So views, full syncs, FLUSHDB and SWAPDB never meet one.
  * Lock order: slots, gate, `copying`, `lock`.
  */
-#ifndef CAIRN_ENGINE_SET_TRANSFER_H
-#define CAIRN_ENGINE_SET_TRANSFER_H
+#ifndef CAIRN_ENGINE_SET_WRITER_TRANSFER_H
+#define CAIRN_ENGINE_SET_WRITER_TRANSFER_H
 
 #include "engine/set/writer/writer.h"
 #include "engine/set/writer/sorted_files.h"

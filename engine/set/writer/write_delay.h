@@ -4,8 +4,8 @@
  * The delay must slow down those who cause the backlog, and not the clients beside them. So it grows with the size of the write, and a few
  * small writes in each period are not delayed at all.
  */
-#ifndef CAIRN_ENGINE_SET_WRITE_DELAY_H
-#define CAIRN_ENGINE_SET_WRITE_DELAY_H
+#ifndef CAIRN_ENGINE_SET_WRITER_WRITE_DELAY_H
+#define CAIRN_ENGINE_SET_WRITER_WRITE_DELAY_H
 
 #include <stdatomic.h>
 #include <stddef.h>

@@ -4,8 +4,8 @@
  * A pure function on bytes that are known to be wrong (tests/fuzz/fuzz_block_keys.c). Any key that it gives may be garbage, so the caller
  * checks each.
  */
-#ifndef CAIRN_ENGINE_STORE_BLOCK_KEYS_H
-#define CAIRN_ENGINE_STORE_BLOCK_KEYS_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_BLOCK_KEYS_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_BLOCK_KEYS_H
 
 #include "base/slice.h"
 

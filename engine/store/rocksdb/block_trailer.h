@@ -7,8 +7,8 @@
  *
  * This is checksum type kXXH3 in table format 5, which is what the store writes.
  */
-#ifndef CAIRN_ENGINE_STORE_BLOCK_TRAILER_H
-#define CAIRN_ENGINE_STORE_BLOCK_TRAILER_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_BLOCK_TRAILER_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_BLOCK_TRAILER_H
 
 #include "base/hash.h"
 

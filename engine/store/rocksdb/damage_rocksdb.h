@@ -3,8 +3,8 @@
  *
  * Errors are texts as RocksDB's C API gives them: NULL is success, and others are freed with free.
  */
-#ifndef CAIRN_ENGINE_STORE_DAMAGE_ROCKSDB_H
-#define CAIRN_ENGINE_STORE_DAMAGE_ROCKSDB_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_DAMAGE_ROCKSDB_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_DAMAGE_ROCKSDB_H
 
 #include <rocksdb/c.h>
 #include <stdbool.h>

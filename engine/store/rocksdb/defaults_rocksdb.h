@@ -3,8 +3,8 @@
  *
  * RocksDB changes its defaults between versions. All options of the database, of its tables and of its cursors therefore start here.
  */
-#ifndef CAIRN_ENGINE_STORE_DEFAULTS_ROCKSDB_H
-#define CAIRN_ENGINE_STORE_DEFAULTS_ROCKSDB_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_DEFAULTS_ROCKSDB_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_DEFAULTS_ROCKSDB_H
 
 #include <rocksdb/c.h>
 

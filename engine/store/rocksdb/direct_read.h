@@ -3,8 +3,8 @@
  *
  * Nothing here reports an error. Whatever the kernel, a sandbox or the file system refuses is left undone, for an ordinary read.
  */
-#ifndef CAIRN_ENGINE_STORE_DIRECT_READ_H
-#define CAIRN_ENGINE_STORE_DIRECT_READ_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_DIRECT_READ_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_DIRECT_READ_H
 
 #include <stdbool.h>
 #include <stddef.h>

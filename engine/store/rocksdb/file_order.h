@@ -5,8 +5,8 @@
  * Earlier versions ignore that number and order them by their largest sequence numbers. The two orders can give different values after a
  * later version has merged files within level 0 while a memtable held rows.
  */
-#ifndef CAIRN_ENGINE_STORE_FILE_ORDER_H
-#define CAIRN_ENGINE_STORE_FILE_ORDER_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_FILE_ORDER_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_FILE_ORDER_H
 
 #include "base/buf.h"
 #include "engine/store/rocksdb/directory.h"

@@ -1,8 +1,8 @@
 /*
  * file_system_rocksdb.h - gives RocksDB the store's own file system and table factory; for engine/store only.
  */
-#ifndef CAIRN_ENGINE_STORE_FILE_SYSTEM_ROCKSDB_H
-#define CAIRN_ENGINE_STORE_FILE_SYSTEM_ROCKSDB_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_FILE_SYSTEM_ROCKSDB_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_FILE_SYSTEM_ROCKSDB_H
 
 #include <rocksdb/c.h>
 #include <stdbool.h>

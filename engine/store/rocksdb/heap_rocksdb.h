@@ -1,8 +1,8 @@
 /*
  * heap_rocksdb.h - RocksDB's long allocations are spooled when memory is short; for engine/store only.
  */
-#ifndef CAIRN_ENGINE_STORE_HEAP_ROCKSDB_H
-#define CAIRN_ENGINE_STORE_HEAP_ROCKSDB_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_HEAP_ROCKSDB_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_HEAP_ROCKSDB_H
 
 #include <stdbool.h>
 

@@ -7,8 +7,8 @@
  *
  * A new hole is seen only by threads that ask for it; an accepted one by all. Threads: any.
  */
-#ifndef CAIRN_ENGINE_STORE_HOLES_H
-#define CAIRN_ENGINE_STORE_HOLES_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_HOLES_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_HOLES_H
 
 #include <stdbool.h>
 #include <stddef.h>

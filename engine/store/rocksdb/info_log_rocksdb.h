@@ -1,8 +1,8 @@
 /*
  * info_log_rocksdb.h - the file LOG, in which RocksDB writes its warnings. For the C++ files of this folder.
  */
-#ifndef CAIRN_ENGINE_STORE_INFO_LOG_ROCKSDB_H
-#define CAIRN_ENGINE_STORE_INFO_LOG_ROCKSDB_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_INFO_LOG_ROCKSDB_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_INFO_LOG_ROCKSDB_H
 
 #ifdef __cplusplus
 

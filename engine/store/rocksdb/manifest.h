@@ -5,8 +5,8 @@
  * listed. RocksDB takes a record with a damaged header for the end of the manifest, and a folder without CURRENT for a new database.
  * In both cases it would delete good files.
  */
-#ifndef CAIRN_ENGINE_STORE_MANIFEST_H
-#define CAIRN_ENGINE_STORE_MANIFEST_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_MANIFEST_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_MANIFEST_H
 
 #include "base/err.h"
 #include "base/slice.h"

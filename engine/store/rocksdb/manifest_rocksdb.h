@@ -1,8 +1,8 @@
 /*
  * manifest_rocksdb.h - keeps the database openable when a change of its manifest fails; for engine/store only.
  */
-#ifndef CAIRN_ENGINE_STORE_MANIFEST_ROCKSDB_H
-#define CAIRN_ENGINE_STORE_MANIFEST_ROCKSDB_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_MANIFEST_ROCKSDB_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_MANIFEST_ROCKSDB_H
 
 #include <rocksdb/c.h>
 

@@ -3,8 +3,8 @@
  *
  * cursor.c explains why it does not rely on the iterator's status. On a thread without a watch, nothing is refused, verified or recorded.
  */
-#ifndef CAIRN_ENGINE_STORE_READ_WATCH_H
-#define CAIRN_ENGINE_STORE_READ_WATCH_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_READ_WATCH_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_READ_WATCH_H
 
 #include "engine/store/rocksdb/table_file.h"
 

@@ -4,8 +4,8 @@
  * The C API's objects are structs around C++ ones; their members are repeated here as in RocksDB's db/c.cc (7.8 to 10.10). Of a handle
  * the size matters too: RocksDB frees it.
  */
-#ifndef CAIRN_ENGINE_STORE_ROCKSDB_STRUCTS_H
-#define CAIRN_ENGINE_STORE_ROCKSDB_STRUCTS_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_ROCKSDB_STRUCTS_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_ROCKSDB_STRUCTS_H
 
 #include <rocksdb/c.h>
 

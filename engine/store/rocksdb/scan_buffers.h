@@ -3,8 +3,8 @@
  *
  * RocksDB's own read-ahead is not used, because it hides the single blocks from read_watch.c. Threads: one at a time.
  */
-#ifndef CAIRN_ENGINE_STORE_SCAN_BUFFERS_H
-#define CAIRN_ENGINE_STORE_SCAN_BUFFERS_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_SCAN_BUFFERS_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_SCAN_BUFFERS_H
 
 #include "engine/store/rocksdb/table_file.h"
 

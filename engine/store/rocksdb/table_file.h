@@ -1,8 +1,8 @@
 /*
  * table_file.h - how RocksDB's reads of a sorted file reach the system; for engine/store only.
  */
-#ifndef CAIRN_ENGINE_STORE_TABLE_FILE_H
-#define CAIRN_ENGINE_STORE_TABLE_FILE_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_TABLE_FILE_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_TABLE_FILE_H
 
 #include <stdbool.h>
 #include <stddef.h>

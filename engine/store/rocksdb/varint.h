@@ -1,8 +1,8 @@
 /*
  * varint.h - the numbers of RocksDB's files: seven bits in each byte, the lowest first. The high bit says that another byte follows.
  */
-#ifndef CAIRN_ENGINE_STORE_VARINT_H
-#define CAIRN_ENGINE_STORE_VARINT_H
+#ifndef CAIRN_ENGINE_STORE_ROCKSDB_VARINT_H
+#define CAIRN_ENGINE_STORE_ROCKSDB_VARINT_H
 
 #include "base/slice.h"
 

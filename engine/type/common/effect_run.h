@@ -11,8 +11,8 @@
  * smaller. Change the object (count included) before effect_run_end: what is changed
  * after the last effect would belong to none.
  */
-#ifndef CAIRN_ENGINE_TYPE_EFFECT_RUN_H
-#define CAIRN_ENGINE_TYPE_EFFECT_RUN_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_EFFECT_RUN_H
+#define CAIRN_ENGINE_TYPE_COMMON_EFFECT_RUN_H
 
 #include "base/buf.h"
 #include "engine/set/txn/txn.h"

@@ -3,8 +3,8 @@
  *
  * Zeroed is empty. A list may be larger than the memory, because its buffers are spooled (base/spool.h). Go through it in order.
  */
-#ifndef CAIRN_ENGINE_TYPE_ELEMENT_LIST_H
-#define CAIRN_ENGINE_TYPE_ELEMENT_LIST_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_ELEMENT_LIST_H
+#define CAIRN_ENGINE_TYPE_COMMON_ELEMENT_LIST_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -10,8 +10,8 @@
  *
  * The first four are the orders of Redis. A PACKED collection has the order of its run, except that an intset is always ascending.
  */
-#ifndef CAIRN_ENGINE_TYPE_ELEMENT_ORDER_H
-#define CAIRN_ENGINE_TYPE_ELEMENT_ORDER_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_ELEMENT_ORDER_H
+#define CAIRN_ENGINE_TYPE_COMMON_ELEMENT_ORDER_H
 
 #include "engine/set/object/sequence.h"
 #include "engine/type/common/insertion_order.h"

@@ -4,8 +4,8 @@
  * Draws are uniform and independent of each other. A small sample of a BIG object is drawn element by element, from the store in
  * batches; one that is a good part of the collection is drawn in one walk. Expired fields of a hash are left out.
  */
-#ifndef CAIRN_ENGINE_TYPE_ELEMENT_SAMPLE_H
-#define CAIRN_ENGINE_TYPE_ELEMENT_SAMPLE_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_ELEMENT_SAMPLE_H
+#define CAIRN_ENGINE_TYPE_COMMON_ELEMENT_SAMPLE_H
 
 #include "base/buf.h"
 #include "base/err.h"

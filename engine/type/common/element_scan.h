@@ -5,8 +5,8 @@
  * keep as a listpack or intset. The others are ordered by the hashes of their names. A cursor is the upper 24 bits of the hash to go on
  * with, so it fits an int, and an element that is present during the whole scan is given exactly once.
  */
-#ifndef CAIRN_ENGINE_TYPE_ELEMENT_SCAN_H
-#define CAIRN_ENGINE_TYPE_ELEMENT_SCAN_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_ELEMENT_SCAN_H
+#define CAIRN_ENGINE_TYPE_COMMON_ELEMENT_SCAN_H
 
 #include "base/err.h"
 #include "base/slice.h"

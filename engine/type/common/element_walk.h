@@ -12,8 +12,8 @@
  *     element_walk_end(&w);
  *     if (e != ERR_NOT_FOUND) return e;                                    (ERR_NOT_FOUND is the end)
  */
-#ifndef CAIRN_ENGINE_TYPE_ELEMENT_WALK_H
-#define CAIRN_ENGINE_TYPE_ELEMENT_WALK_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_ELEMENT_WALK_H
+#define CAIRN_ENGINE_TYPE_COMMON_ELEMENT_WALK_H
 
 #include "base/err.h"
 #include "base/slice.h"

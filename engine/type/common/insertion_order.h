@@ -13,8 +13,8 @@
  * Any bytes are a usable list: entries without an element are ignored, and elements without an entry come last. That matters because
  * versions that do not know the list keep it unchanged while they add and remove elements.
  */
-#ifndef CAIRN_ENGINE_TYPE_INSERTION_ORDER_H
-#define CAIRN_ENGINE_TYPE_INSERTION_ORDER_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_INSERTION_ORDER_H
+#define CAIRN_ENGINE_TYPE_COMMON_INSERTION_ORDER_H
 
 #include "engine/set/object/obj.h"
 

@@ -3,8 +3,8 @@
  *
  * New members of a PACKED set are inserted in order. A run from an earlier version or from an RDB file may have any order.
  */
-#ifndef CAIRN_ENGINE_TYPE_INTSET_H
-#define CAIRN_ENGINE_TYPE_INTSET_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_INTSET_H
+#define CAIRN_ENGINE_TYPE_COMMON_INTSET_H
 
 #include "engine/set/object/obj.h"
 #include "engine/type/common/element_list.h"

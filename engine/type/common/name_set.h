@@ -3,8 +3,8 @@
  *
  * Zeroed is empty. Owns copies of the names. Memory: the names plus about 24 bytes each.
  */
-#ifndef CAIRN_ENGINE_TYPE_NAME_SET_H
-#define CAIRN_ENGINE_TYPE_NAME_SET_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_NAME_SET_H
+#define CAIRN_ENGINE_TYPE_COMMON_NAME_SET_H
 
 #include "base/buf.h"
 #include "base/slice.h"

@@ -7,8 +7,8 @@
  * order, or as intset.h says. Sorted set: member, score (8 bytes, little-endian double), ... ascending by (score, member).
  * On disk inside key records: never change. Limits: OBJ_PACKED_*; a collection beyond them becomes BIG.
  */
-#ifndef CAIRN_ENGINE_TYPE_PACKED_H
-#define CAIRN_ENGINE_TYPE_PACKED_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_PACKED_H
+#define CAIRN_ENGINE_TYPE_COMMON_PACKED_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -5,8 +5,8 @@
  * with the order "3 5" of these members. In such a case the commands first add a placeholder element, which forces the encoding on any
  * server, and remove it after the first real element. Clients never see it, because a copy becomes visible in one step.
  */
-#ifndef CAIRN_ENGINE_TYPE_PLACEHOLDER_H
-#define CAIRN_ENGINE_TYPE_PLACEHOLDER_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_PLACEHOLDER_H
+#define CAIRN_ENGINE_TYPE_COMMON_PLACEHOLDER_H
 
 #include "engine/type/common/effect_run.h"
 #include "engine/type/common/value_walk.h"

@@ -4,8 +4,8 @@
  * It is a hash table while that fits into txn_work_bytes. From then on members are listed as they come, and combined after an external
  * sort. Either way the scores of a member are combined in the order in which they were added.
  */
-#ifndef CAIRN_ENGINE_TYPE_TALLY_H
-#define CAIRN_ENGINE_TYPE_TALLY_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_TALLY_H
+#define CAIRN_ENGINE_TYPE_COMMON_TALLY_H
 
 #include "engine/set/txn/txn.h"
 #include "engine/type/common/element_list.h"

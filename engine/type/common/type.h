@@ -4,8 +4,8 @@
  * Whoever handles values of any type (RDB, DUMP, COPY, DEBUG DIGEST, replication, slot moves, MEMORY USAGE) asks the row and
  * names no type. Only commands about one type call that type's own functions.
  */
-#ifndef CAIRN_ENGINE_TYPE_TYPE_H
-#define CAIRN_ENGINE_TYPE_TYPE_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_TYPE_H
+#define CAIRN_ENGINE_TYPE_COMMON_TYPE_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -1,8 +1,8 @@
 /*
  * value_copy.h - a value of any type and form, copied to another key of the same type.
  */
-#ifndef CAIRN_ENGINE_TYPE_VALUE_COPY_H
-#define CAIRN_ENGINE_TYPE_VALUE_COPY_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_VALUE_COPY_H
+#define CAIRN_ENGINE_TYPE_COMMON_VALUE_COPY_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -15,8 +15,8 @@
  *
  * The object must not change meanwhile. What is walked must stay where it is, and so must the walk.
  */
-#ifndef CAIRN_ENGINE_TYPE_VALUE_WALK_H
-#define CAIRN_ENGINE_TYPE_VALUE_WALK_H
+#ifndef CAIRN_ENGINE_TYPE_COMMON_VALUE_WALK_H
+#define CAIRN_ENGINE_TYPE_COMMON_VALUE_WALK_H
 
 #include "base/err.h"
 #include "base/slice.h"

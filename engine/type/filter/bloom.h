@@ -4,8 +4,8 @@
  * The head is a struct bloom_head and a struct bloom_layer for each layer, little-endian. Items go into the last layer. When that is full,
  * a larger one with half its error rate follows, so the rates of all layers add up to less than the wanted one.
  */
-#ifndef CAIRN_ENGINE_TYPE_BLOOM_H
-#define CAIRN_ENGINE_TYPE_BLOOM_H
+#ifndef CAIRN_ENGINE_TYPE_FILTER_BLOOM_H
+#define CAIRN_ENGINE_TYPE_FILTER_BLOOM_H
 
 #include "engine/type/filter/filter.h"
 

@@ -4,8 +4,8 @@
  * A layer is a row of buckets. An item is one byte, its fingerprint, in one of two buckets of any layer; 0 is a free place. Layer i has
  * `buckets` times `expansion` to the power of i buckets.
  */
-#ifndef CAIRN_ENGINE_TYPE_CUCKOO_H
-#define CAIRN_ENGINE_TYPE_CUCKOO_H
+#ifndef CAIRN_ENGINE_TYPE_FILTER_CUCKOO_H
+#define CAIRN_ENGINE_TYPE_FILTER_CUCKOO_H
 
 #include "engine/type/filter/filter.h"
 

@@ -6,8 +6,8 @@
  *
  * The parts of a filter (value_walk.h) are the head, then its bytes that are not zeros, in order. Building takes them in any order.
  */
-#ifndef CAIRN_ENGINE_TYPE_FILTER_H
-#define CAIRN_ENGINE_TYPE_FILTER_H
+#ifndef CAIRN_ENGINE_TYPE_FILTER_FILTER_H
+#define CAIRN_ENGINE_TYPE_FILTER_FILTER_H
 
 #include "engine/set/txn/txn.h"
 

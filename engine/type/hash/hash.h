@@ -6,8 +6,8 @@
  * that changes reads first: ERR_COLD means that nothing was changed. None emits effects, except through txn_delete.
  * Fields and values passed in must not point into the object. Cost: PACKED O(bytes of the run), BIG one row.
  */
-#ifndef CAIRN_ENGINE_TYPE_HASH_H
-#define CAIRN_ENGINE_TYPE_HASH_H
+#ifndef CAIRN_ENGINE_TYPE_HASH_HASH_H
+#define CAIRN_ENGINE_TYPE_HASH_HASH_H
 
 #include "base/err.h"
 #include "base/num.h"

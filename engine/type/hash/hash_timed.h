@@ -12,8 +12,8 @@
  *
  * o: as in hash.h, always OBJ_HASH_TIMED but for hash_field_expire.
  */
-#ifndef CAIRN_ENGINE_TYPE_HASH_TIMED_H
-#define CAIRN_ENGINE_TYPE_HASH_TIMED_H
+#ifndef CAIRN_ENGINE_TYPE_HASH_HASH_TIMED_H
+#define CAIRN_ENGINE_TYPE_HASH_HASH_TIMED_H
 
 #include "base/err.h"
 #include "engine/set/object/obj.h"

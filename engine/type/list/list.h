@@ -8,8 +8,8 @@
  *
  * Cost: both ends, get and set O(1); walks O(elements walked); insert, remove, trim move the shorter side.
  */
-#ifndef CAIRN_ENGINE_TYPE_LIST_H
-#define CAIRN_ENGINE_TYPE_LIST_H
+#ifndef CAIRN_ENGINE_TYPE_LIST_LIST_H
+#define CAIRN_ENGINE_TYPE_LIST_LIST_H
 
 #include "base/buf.h"
 #include "base/err.h"

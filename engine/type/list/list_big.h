@@ -13,8 +13,8 @@
  * obj_big.spare is the number of bytes that Redis' listpack would need for all elements: OBJ_MARK_LARGE follows from it
  * as Redis' conversions do (beyond 8 KB on; down to half of it off). On disk: never change.
  */
-#ifndef CAIRN_ENGINE_TYPE_LIST_BIG_H
-#define CAIRN_ENGINE_TYPE_LIST_BIG_H
+#ifndef CAIRN_ENGINE_TYPE_LIST_LIST_BIG_H
+#define CAIRN_ENGINE_TYPE_LIST_LIST_BIG_H
 
 #include "engine/type/list/list.h"
 

@@ -2,8 +2,8 @@
  * list_big_priv.h - the value of a long list, as list_big.c and list_big_middle.c change it: its head, its two runs,
  * and how a run hands elements to the rows. A change ends with save(), which stores the head.
  */
-#ifndef CAIRN_ENGINE_TYPE_LIST_BIG_PRIV_H
-#define CAIRN_ENGINE_TYPE_LIST_BIG_PRIV_H
+#ifndef CAIRN_ENGINE_TYPE_LIST_LIST_BIG_PRIV_H
+#define CAIRN_ENGINE_TYPE_LIST_LIST_BIG_PRIV_H
 
 #include <string.h>
 

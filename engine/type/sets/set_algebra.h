@@ -4,8 +4,8 @@
  * Keys may repeat; an absent key is an empty set; ERR_WRONG_TYPE if any key holds something else. Nothing is changed,
  * so ERR_COLD may come at any time.
  */
-#ifndef CAIRN_ENGINE_TYPE_SET_ALGEBRA_H
-#define CAIRN_ENGINE_TYPE_SET_ALGEBRA_H
+#ifndef CAIRN_ENGINE_TYPE_SETS_SET_ALGEBRA_H
+#define CAIRN_ENGINE_TYPE_SETS_SET_ALGEBRA_H
 
 #include "base/err.h"
 #include "base/slice.h"

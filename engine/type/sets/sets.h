@@ -5,8 +5,8 @@
  * changes reads first: ERR_COLD means that nothing was changed. None emits effects unless it says so, except through
  * txn_delete. Members passed in must not point into the object. Cost: PACKED O(bytes of the run), BIG one row.
  */
-#ifndef CAIRN_ENGINE_TYPE_SETS_H
-#define CAIRN_ENGINE_TYPE_SETS_H
+#ifndef CAIRN_ENGINE_TYPE_SETS_SETS_H
+#define CAIRN_ENGINE_TYPE_SETS_SETS_H
 
 #include "base/buf.h"
 #include "base/err.h"

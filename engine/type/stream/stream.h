@@ -4,8 +4,8 @@
  * A stream is always BIG: each entry is a row, in the order of ids (stream_row.h), read from memory where it is there
  * (engine/set/object/ordered.c). It may be empty, and lives on then. obj_count is the number of entries. Groups: stream_group.h.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_H
-#define CAIRN_ENGINE_TYPE_STREAM_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_H
 
 #include "base/buf.h"
 #include "base/err.h"

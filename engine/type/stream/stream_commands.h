@@ -1,8 +1,8 @@
 /*
  * stream_commands.h - the commands that make a stream, for the table of types (type.h).
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_COMMANDS_H
-#define CAIRN_ENGINE_TYPE_STREAM_COMMANDS_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_COMMANDS_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_COMMANDS_H
 
 #include "engine/type/common/type.h"
 

@@ -4,8 +4,8 @@
  * All of it is rows (stream_row.h). A group or consumer that was found is a copy: what changes it is in the stream once it is saved.
  * Pending entries are found by id, in a group and in a consumer, without a walk. Reads may say ERR_COLD, so they come before changes.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_GROUP_H
-#define CAIRN_ENGINE_TYPE_STREAM_GROUP_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_GROUP_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_GROUP_H
 
 #include "base/num.h"
 #include "engine/type/stream/stream.h"

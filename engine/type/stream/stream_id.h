@@ -1,8 +1,8 @@
 /*
  * stream_id.h - ids of stream entries: milliseconds and a sequence number, "1526919030474-55" as text.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_ID_H
-#define CAIRN_ENGINE_TYPE_STREAM_ID_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_ID_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_ID_H
 
 #include "base/slice.h"
 

@@ -6,8 +6,8 @@
  * short one. If too few are idle, it reads the whole list. If none is, it notes the oldest delivery, and later searches read nothing until
  * that entry would be idle.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_IDLE_H
-#define CAIRN_ENGINE_TYPE_STREAM_IDLE_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_IDLE_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_IDLE_H
 
 #include "engine/type/stream/stream_group.h"
 

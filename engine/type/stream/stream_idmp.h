@@ -5,8 +5,8 @@
  * producer keeps its last `size_max` records. Nothing here reads the clock to change anything, so a replay gives the same rows.
  * Functions emit no effects.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_IDMP_H
-#define CAIRN_ENGINE_TYPE_STREAM_IDMP_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_IDMP_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_IDMP_H
 
 #include "engine/type/stream/stream.h"
 

@@ -1,8 +1,8 @@
 /*
  * stream_node.h - where Redis' nodes of a stream would end. An approximate trim (~) removes whole nodes only.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_NODE_H
-#define CAIRN_ENGINE_TYPE_STREAM_NODE_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_NODE_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_NODE_H
 
 #include "engine/type/stream/stream.h"
 

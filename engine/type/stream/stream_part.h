@@ -14,8 +14,8 @@
  *
  * The numbers that rows refer to each other by are left out of what builds a stream: it gives its own.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_PART_H
-#define CAIRN_ENGINE_TYPE_STREAM_PART_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_PART_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_PART_H
 
 #include "base/err.h"
 #include "engine/type/stream/stream_row.h"

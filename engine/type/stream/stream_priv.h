@@ -1,8 +1,8 @@
 /*
  * stream_priv.h - what the files of streams ask of each other.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_PRIV_H
-#define CAIRN_ENGINE_TYPE_STREAM_PRIV_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_PRIV_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_PRIV_H
 
 #include "engine/type/stream/stream.h"
 

@@ -3,8 +3,8 @@
  *
  * All groups are read once, at the beginning; then an entry costs a look-up for each of them.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_REFS_H
-#define CAIRN_ENGINE_TYPE_STREAM_REFS_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_REFS_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_REFS_H
 
 #include "engine/type/stream/stream_group.h"
 

@@ -22,8 +22,8 @@
  * On disk: never change. The record of the key has struct stream_head behind struct obj_big, and from format 5 on perhaps struct
  * stream_open_span behind that.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_ROW_H
-#define CAIRN_ENGINE_TYPE_STREAM_ROW_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_ROW_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_ROW_H
 
 #include "base/buf.h"
 #include "base/slice.h"

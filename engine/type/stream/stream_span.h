@@ -7,8 +7,8 @@
  * (1) A span is exact unless it begins below stream_head.first. So trims at the head need not update spans, and other removals must.
  * (2) XSETID can make IDs usable again. An entry with such an ID begins a new generation of spans, and older ones are ignored.
  */
-#ifndef CAIRN_ENGINE_TYPE_STREAM_SPAN_H
-#define CAIRN_ENGINE_TYPE_STREAM_SPAN_H
+#ifndef CAIRN_ENGINE_TYPE_STREAM_STREAM_SPAN_H
+#define CAIRN_ENGINE_TYPE_STREAM_STREAM_SPAN_H
 
 #include "engine/type/stream/stream.h"
 

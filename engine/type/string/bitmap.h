@@ -3,8 +3,8 @@
  *
  * Objects are strings, as in string.h; where a function only reads, NULL stands for an absent key: all zeros, length 0.
  */
-#ifndef CAIRN_ENGINE_TYPE_BITMAP_H
-#define CAIRN_ENGINE_TYPE_BITMAP_H
+#ifndef CAIRN_ENGINE_TYPE_STRING_BITMAP_H
+#define CAIRN_ENGINE_TYPE_STRING_BITMAP_H
 
 #include "base/buf.h"
 #include "base/err.h"

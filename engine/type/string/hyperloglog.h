@@ -12,8 +12,8 @@
  * hyperloglog_check found this header; everything behind it is checked where it is read, and none is read past its end:
  * ERR_INVALID with Redis' words. None calls txn_changed or emits effects.
  */
-#ifndef CAIRN_ENGINE_TYPE_HYPERLOGLOG_H
-#define CAIRN_ENGINE_TYPE_HYPERLOGLOG_H
+#ifndef CAIRN_ENGINE_TYPE_STRING_HYPERLOGLOG_H
+#define CAIRN_ENGINE_TYPE_STRING_HYPERLOGLOG_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -7,8 +7,8 @@
  *
  * Runs are changed exactly as Redis changes them, so that both write the same bytes after the same commands.
  */
-#ifndef CAIRN_ENGINE_TYPE_HYPERLOGLOG_SPARSE_H
-#define CAIRN_ENGINE_TYPE_HYPERLOGLOG_SPARSE_H
+#ifndef CAIRN_ENGINE_TYPE_STRING_HYPERLOGLOG_SPARSE_H
+#define CAIRN_ENGINE_TYPE_STRING_HYPERLOGLOG_SPARSE_H
 
 #include "base/err.h"
 #include "base/slice.h"

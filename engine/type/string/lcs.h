@@ -1,8 +1,8 @@
 /*
  * lcs.h - the longest common subsequence of two runs of bytes. Pure.
  */
-#ifndef CAIRN_ENGINE_TYPE_LCS_H
-#define CAIRN_ENGINE_TYPE_LCS_H
+#ifndef CAIRN_ENGINE_TYPE_STRING_LCS_H
+#define CAIRN_ENGINE_TYPE_STRING_LCS_H
 
 #include "base/buf.h"
 #include "base/err.h"

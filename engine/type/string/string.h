@@ -4,8 +4,8 @@
  * Objects passed in are strings found by txn_read (for reading) or txn_write / txn_create (for changing). A function
  * that changes reads first: ERR_COLD means that nothing was changed. None emits effects. Lengths are bytes.
  */
-#ifndef CAIRN_ENGINE_TYPE_STRING_H
-#define CAIRN_ENGINE_TYPE_STRING_H
+#ifndef CAIRN_ENGINE_TYPE_STRING_STRING_H
+#define CAIRN_ENGINE_TYPE_STRING_STRING_H
 
 #include "base/buf.h"
 #include "base/err.h"

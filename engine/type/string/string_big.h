@@ -4,8 +4,8 @@
  * Chunk i holds the bytes from i * OBJ_CHUNK_BYTES on. obj_count is the length. A missing chunk, and what a chunk's row
  * does not hold of its chunk, are zeros; a row never holds bytes beyond the length.
  */
-#ifndef CAIRN_ENGINE_TYPE_STRING_BIG_H
-#define CAIRN_ENGINE_TYPE_STRING_BIG_H
+#ifndef CAIRN_ENGINE_TYPE_STRING_STRING_BIG_H
+#define CAIRN_ENGINE_TYPE_STRING_STRING_BIG_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -5,8 +5,8 @@
  * bits. So members near each other mostly have scores near each other, and a square of the grid is one range of scores:
  * geo_search.h. Numbers are computed in the same order as in Redis, because clients compare the texts.
  */
-#ifndef CAIRN_ENGINE_TYPE_GEO_H
-#define CAIRN_ENGINE_TYPE_GEO_H
+#ifndef CAIRN_ENGINE_TYPE_ZSET_GEO_H
+#define CAIRN_ENGINE_TYPE_ZSET_GEO_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,8 +5,8 @@
  * scores. They are looked at in the order in which Redis does it, so that unsorted results, and those of a search that
  * stops early, are the same. Cost: nine seeks and the members in the squares, about four times those in the area.
  */
-#ifndef CAIRN_ENGINE_TYPE_GEO_SEARCH_H
-#define CAIRN_ENGINE_TYPE_GEO_SEARCH_H
+#ifndef CAIRN_ENGINE_TYPE_ZSET_GEO_SEARCH_H
+#define CAIRN_ENGINE_TYPE_ZSET_GEO_SEARCH_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -10,8 +10,8 @@
  * Cost: PACKED one walk over the run; BIG a row or two. Ordered walks: engine/type/zset/zset_walk.h; ranges: zset_range.h;
  * all elements in any order: element_walk.h.
  */
-#ifndef CAIRN_ENGINE_TYPE_ZSET_H
-#define CAIRN_ENGINE_TYPE_ZSET_H
+#ifndef CAIRN_ENGINE_TYPE_ZSET_ZSET_H
+#define CAIRN_ENGINE_TYPE_ZSET_ZSET_H
 
 #include "base/err.h"
 #include "base/slice.h"

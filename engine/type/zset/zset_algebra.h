@@ -6,8 +6,8 @@
  * Cost: an intersection walks the smallest set and probes the others; a union walks all; a difference walks the first
  * and probes the others, or walks all.
  */
-#ifndef CAIRN_ENGINE_TYPE_ZSET_ALGEBRA_H
-#define CAIRN_ENGINE_TYPE_ZSET_ALGEBRA_H
+#ifndef CAIRN_ENGINE_TYPE_ZSET_ZSET_ALGEBRA_H
+#define CAIRN_ENGINE_TYPE_ZSET_ZSET_ALGEBRA_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -16,8 +16,8 @@
  *       18     .  low member, high member
  * On disk inside key records: never change. Bytes that do not fit this mean that nothing is known.
  */
-#ifndef CAIRN_ENGINE_TYPE_ZSET_ENDS_H
-#define CAIRN_ENGINE_TYPE_ZSET_ENDS_H
+#ifndef CAIRN_ENGINE_TYPE_ZSET_ZSET_ENDS_H
+#define CAIRN_ENGINE_TYPE_ZSET_ZSET_ENDS_H
 
 #include "base/slice.h"
 #include "engine/set/txn/txn.h"

@@ -5,8 +5,8 @@
  * allocates nothing but the run's own growth. Members passed in must not point into the object. Malformed bytes end a
  * walk.
  */
-#ifndef CAIRN_ENGINE_TYPE_ZSET_PACKED_H
-#define CAIRN_ENGINE_TYPE_ZSET_PACKED_H
+#ifndef CAIRN_ENGINE_TYPE_ZSET_ZSET_PACKED_H
+#define CAIRN_ENGINE_TYPE_ZSET_ZSET_PACKED_H
 
 #include <stdint.h>
 

@@ -13,8 +13,8 @@
  * Cost in BIG sets: one seek and the pairs given; by rank also the way from the nearer end; offset is walked;
  * zset_range_count walks what it counts.
  */
-#ifndef CAIRN_ENGINE_TYPE_ZSET_RANGE_H
-#define CAIRN_ENGINE_TYPE_ZSET_RANGE_H
+#ifndef CAIRN_ENGINE_TYPE_ZSET_ZSET_RANGE_H
+#define CAIRN_ENGINE_TYPE_ZSET_ZSET_RANGE_H
 
 #include "base/err.h"
 #include "base/slice.h"

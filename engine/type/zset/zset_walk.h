@@ -13,8 +13,8 @@
  * Cost of a beginning: PACKED O(bytes of the run); BIG one seek, and for zset_walk_rank O(log n). Only a set whose
  * rank counts are not built yet is walked from the nearer end.
  */
-#ifndef CAIRN_ENGINE_TYPE_ZSET_WALK_H
-#define CAIRN_ENGINE_TYPE_ZSET_WALK_H
+#ifndef CAIRN_ENGINE_TYPE_ZSET_ZSET_WALK_H
+#define CAIRN_ENGINE_TYPE_ZSET_ZSET_WALK_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -1,8 +1,8 @@
 /*
  * debug_keys.h - the subcommands of DEBUG that look at keys or create them. cmd_debug.c has checked the number of words.
  */
-#ifndef CAIRN_SERVER_CMD_DEBUG_KEYS_H
-#define CAIRN_SERVER_CMD_DEBUG_KEYS_H
+#ifndef CAIRN_SERVER_CMD_ADMIN_DEBUG_KEYS_H
+#define CAIRN_SERVER_CMD_ADMIN_DEBUG_KEYS_H
 
 #include "server/run/call.h"
 

@@ -2,8 +2,8 @@
  * digest.h - a fingerprint of values: equal data give equal digests, in whatever form or order they are kept. Redis' are the same, so
  * that redis-cli --cluster fix can compare a key that is on a node of each kind.
  */
-#ifndef CAIRN_SERVER_CMD_DIGEST_H
-#define CAIRN_SERVER_CMD_DIGEST_H
+#ifndef CAIRN_SERVER_CMD_ADMIN_DIGEST_H
+#define CAIRN_SERVER_CMD_ADMIN_DIGEST_H
 
 #include "base/buf.h"
 #include "engine/set/txn/txn.h"

@@ -1,8 +1,8 @@
 /*
  * client_filter.h - which clients CLIENT LIST and CLIENT KILL mean.
  */
-#ifndef CAIRN_SERVER_CMD_CLIENT_FILTER_H
-#define CAIRN_SERVER_CMD_CLIENT_FILTER_H
+#ifndef CAIRN_SERVER_CMD_CLIENT_CLIENT_FILTER_H
+#define CAIRN_SERVER_CMD_CLIENT_CLIENT_FILTER_H
 
 #include "server/client/clients.h"
 #include "server/run/call.h"

@@ -1,8 +1,8 @@
 /*
  * cmd_client.h - CLIENT: connections seen and acted on.
  */
-#ifndef CAIRN_SERVER_CMD_CMD_CLIENT_H
-#define CAIRN_SERVER_CMD_CMD_CLIENT_H
+#ifndef CAIRN_SERVER_CMD_CLIENT_CMD_CLIENT_H
+#define CAIRN_SERVER_CMD_CLIENT_CMD_CLIENT_H
 
 #include "base/buf.h"
 #include "server/run/command.h"

@@ -4,8 +4,8 @@
  * Clients and nodes route the command by the tag, as if the cursor were a key. The position is a hash of key names, which all
  * Cairn nodes order alike: a cursor stays exact through restarts, failovers and slot migrations.
  */
-#ifndef CAIRN_SERVER_CMD_CLUSTER_CURSOR_H
-#define CAIRN_SERVER_CMD_CLUSTER_CURSOR_H
+#ifndef CAIRN_SERVER_CMD_CLUSTER_CLUSTER_CURSOR_H
+#define CAIRN_SERVER_CMD_CLUSTER_CLUSTER_CURSOR_H
 
 #include "base/slice.h"
 #include "base/types.h"

@@ -1,8 +1,8 @@
 /*
  * cmd_cluster_priv.h - what the commands of the cluster begin with.
  */
-#ifndef CAIRN_SERVER_CMD_CMD_CLUSTER_PRIV_H
-#define CAIRN_SERVER_CMD_CMD_CLUSTER_PRIV_H
+#ifndef CAIRN_SERVER_CMD_CLUSTER_CMD_CLUSTER_PRIV_H
+#define CAIRN_SERVER_CMD_CLUSTER_CMD_CLUSTER_PRIV_H
 
 #include "server/node/node.h"
 #include "server/run/call.h"

@@ -2,8 +2,8 @@
  * migrate_stream.h - a RESTORE of one large value, read while it is sent: a walk over the rows tells the payload's length, a second
  * one sends it. No slot is locked meanwhile, and the memory is that of one run of bytes.
  */
-#ifndef CAIRN_SERVER_CMD_MIGRATE_STREAM_H
-#define CAIRN_SERVER_CMD_MIGRATE_STREAM_H
+#ifndef CAIRN_SERVER_CMD_CLUSTER_MIGRATE_STREAM_H
+#define CAIRN_SERVER_CMD_CLUSTER_MIGRATE_STREAM_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -1,8 +1,8 @@
 /*
  * cmd_geo.h - GEOADD, GEOPOS, GEODIST, GEOHASH; and what they share with the searches (cmd_geo_search.c).
  */
-#ifndef CAIRN_SERVER_CMD_CMD_GEO_H
-#define CAIRN_SERVER_CMD_CMD_GEO_H
+#ifndef CAIRN_SERVER_CMD_COLLECTION_CMD_GEO_H
+#define CAIRN_SERVER_CMD_COLLECTION_CMD_GEO_H
 
 #include "base/err.h"
 #include "engine/type/zset/geo.h"

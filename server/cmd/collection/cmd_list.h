@@ -1,8 +1,8 @@
 /*
  * cmd_list.h - the list commands that do not block; and what those that do share with them.
  */
-#ifndef CAIRN_SERVER_CMD_CMD_LIST_H
-#define CAIRN_SERVER_CMD_CMD_LIST_H
+#ifndef CAIRN_SERVER_CMD_COLLECTION_CMD_LIST_H
+#define CAIRN_SERVER_CMD_COLLECTION_CMD_LIST_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -1,8 +1,8 @@
 /*
  * cmd_zset.h - the commands on members of a sorted set.
  */
-#ifndef CAIRN_SERVER_CMD_CMD_ZSET_H
-#define CAIRN_SERVER_CMD_CMD_ZSET_H
+#ifndef CAIRN_SERVER_CMD_COLLECTION_CMD_ZSET_H
+#define CAIRN_SERVER_CMD_COLLECTION_CMD_ZSET_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,8 +1,8 @@
 /*
  * field_options.h - the arguments of the commands about hash fields that expire. Each function replies with the error itself.
  */
-#ifndef CAIRN_SERVER_CMD_FIELD_OPTIONS_H
-#define CAIRN_SERVER_CMD_FIELD_OPTIONS_H
+#ifndef CAIRN_SERVER_CMD_COLLECTION_FIELD_OPTIONS_H
+#define CAIRN_SERVER_CMD_COLLECTION_FIELD_OPTIONS_H
 
 #include "server/run/call.h"
 

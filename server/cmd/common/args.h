@@ -1,8 +1,8 @@
 /*
  * args.h - what command functions share: numbers in their words, and taking a half-written reply back.
  */
-#ifndef CAIRN_SERVER_CMD_ARGS_H
-#define CAIRN_SERVER_CMD_ARGS_H
+#ifndef CAIRN_SERVER_CMD_COMMON_ARGS_H
+#define CAIRN_SERVER_CMD_COMMON_ARGS_H
 
 #include "base/err.h"
 #include "base/keyword.h"

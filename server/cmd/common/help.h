@@ -1,8 +1,8 @@
 /*
  * help.h - the HELP subcommands: the same frame around each container's own lines.
  */
-#ifndef CAIRN_SERVER_CMD_HELP_H
-#define CAIRN_SERVER_CMD_HELP_H
+#ifndef CAIRN_SERVER_CMD_COMMON_HELP_H
+#define CAIRN_SERVER_CMD_COMMON_HELP_H
 
 #include "base/err.h"
 

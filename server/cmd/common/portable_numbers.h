@@ -4,8 +4,8 @@
  * Cairn accepts what Redis accepts, including hexadecimal numbers, and leading spaces in a range. Valkey does not, and as a replica it
  * skips such a command without stopping.
  */
-#ifndef CAIRN_SERVER_CMD_PORTABLE_NUMBERS_H
-#define CAIRN_SERVER_CMD_PORTABLE_NUMBERS_H
+#ifndef CAIRN_SERVER_CMD_COMMON_PORTABLE_NUMBERS_H
+#define CAIRN_SERVER_CMD_COMMON_PORTABLE_NUMBERS_H
 
 #include "server/run/call.h"
 

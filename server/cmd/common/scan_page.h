@@ -1,8 +1,8 @@
 /*
  * scan_page.h - the options and one reply of a command of the SCAN family.
  */
-#ifndef CAIRN_SERVER_CMD_SCAN_PAGE_H
-#define CAIRN_SERVER_CMD_SCAN_PAGE_H
+#ifndef CAIRN_SERVER_CMD_COMMON_SCAN_PAGE_H
+#define CAIRN_SERVER_CMD_COMMON_SCAN_PAGE_H
 
 #include "engine/set/object/obj.h"
 #include "server/run/call.h"

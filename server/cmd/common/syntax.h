@@ -2,8 +2,8 @@
  * syntax.h - what COMMAND DOCS tells beside the facts: complexity, arguments, history. Made by cmake/command_syntax.py from
  * server/cmd/syntax.tsv; constant.
  */
-#ifndef CAIRN_SERVER_CMD_SYNTAX_H
-#define CAIRN_SERVER_CMD_SYNTAX_H
+#ifndef CAIRN_SERVER_CMD_COMMON_SYNTAX_H
+#define CAIRN_SERVER_CMD_COMMON_SYNTAX_H
 
 #include <stddef.h>
 

@@ -1,8 +1,8 @@
 /*
  * ttl_base.h - the time from which a relative TTL counts.
  */
-#ifndef CAIRN_SERVER_CMD_TTL_BASE_H
-#define CAIRN_SERVER_CMD_TTL_BASE_H
+#ifndef CAIRN_SERVER_CMD_COMMON_TTL_BASE_H
+#define CAIRN_SERVER_CMD_COMMON_TTL_BASE_H
 
 #include "engine/set/txn/txn.h"
 #include "server/node/node.h"

@@ -1,8 +1,8 @@
 /*
  * cmd_scan.h - SCAN, HSCAN, SSCAN; and what ZSCAN shares with them.
  */
-#ifndef CAIRN_SERVER_CMD_CMD_SCAN_H
-#define CAIRN_SERVER_CMD_CMD_SCAN_H
+#ifndef CAIRN_SERVER_CMD_KEYS_CMD_SCAN_H
+#define CAIRN_SERVER_CMD_KEYS_CMD_SCAN_H
 
 #include "base/err.h"
 #include "engine/set/object/obj.h"

@@ -1,8 +1,8 @@
 /*
  * filter_call.h - what the commands of Bloom and cuckoo filters share: the defaults of a new filter, and the spelling of options.
  */
-#ifndef CAIRN_SERVER_CMD_FILTER_CALL_H
-#define CAIRN_SERVER_CMD_FILTER_CALL_H
+#ifndef CAIRN_SERVER_CMD_MODULE_FILTER_CALL_H
+#define CAIRN_SERVER_CMD_MODULE_FILTER_CALL_H
 
 #include "server/run/call.h"
 #include "server/run/dialect.h"

@@ -1,8 +1,8 @@
 /*
  * json_call.h - what the JSON commands share: one document, the values that a path selects in it, and the changes to them.
  */
-#ifndef CAIRN_SERVER_CMD_JSON_CALL_H
-#define CAIRN_SERVER_CMD_JSON_CALL_H
+#ifndef CAIRN_SERVER_CMD_MODULE_JSON_CALL_H
+#define CAIRN_SERVER_CMD_MODULE_JSON_CALL_H
 
 #include "engine/json/edit.h"
 #include "engine/json/print.h"

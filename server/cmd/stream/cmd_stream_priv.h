@@ -1,8 +1,8 @@
 /*
  * cmd_stream_priv.h - what the files of the stream commands ask of each other.
  */
-#ifndef CAIRN_SERVER_CMD_CMD_STREAM_PRIV_H
-#define CAIRN_SERVER_CMD_CMD_STREAM_PRIV_H
+#ifndef CAIRN_SERVER_CMD_STREAM_CMD_STREAM_PRIV_H
+#define CAIRN_SERVER_CMD_STREAM_CMD_STREAM_PRIV_H
 
 #include "engine/type/stream/stream.h"
 #include "engine/type/stream/stream_group.h"

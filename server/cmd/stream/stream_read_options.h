@@ -1,8 +1,8 @@
 /*
  * stream_read_options.h - the options of XREAD and XREADGROUP.
  */
-#ifndef CAIRN_SERVER_CMD_STREAM_READ_OPTIONS_H
-#define CAIRN_SERVER_CMD_STREAM_READ_OPTIONS_H
+#ifndef CAIRN_SERVER_CMD_STREAM_STREAM_READ_OPTIONS_H
+#define CAIRN_SERVER_CMD_STREAM_STREAM_READ_OPTIONS_H
 
 #include "server/run/call.h"
 

@@ -1,8 +1,8 @@
 /*
  * string_options.h - what SET and its kin share: options, times, conditions on the old value, and the change itself.
  */
-#ifndef CAIRN_SERVER_CMD_STRING_OPTIONS_H
-#define CAIRN_SERVER_CMD_STRING_OPTIONS_H
+#ifndef CAIRN_SERVER_CMD_STRING_STRING_OPTIONS_H
+#define CAIRN_SERVER_CMD_STRING_STRING_OPTIONS_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -6,8 +6,8 @@
  * the store has replaced its own.
  * Threads: any; taking one waits for the disk.
  */
-#ifndef CAIRN_SERVER_REPLICATION_FULL_SYNC_CHECKPOINT_H
-#define CAIRN_SERVER_REPLICATION_FULL_SYNC_CHECKPOINT_H
+#ifndef CAIRN_SERVER_REPLICATION_MASTER_FULL_SYNC_CHECKPOINT_H
+#define CAIRN_SERVER_REPLICATION_MASTER_FULL_SYNC_CHECKPOINT_H
 
 #include <stdatomic.h>
 

@@ -5,8 +5,8 @@
  * and a primary that still has the checkpoint goes on from there. One that has not makes it begin anew.
  * Threads: the link's; repl_receive_open and _close before and after it.
  */
-#ifndef CAIRN_SERVER_REPLICATION_FULL_SYNC_RECEIVE_H
-#define CAIRN_SERVER_REPLICATION_FULL_SYNC_RECEIVE_H
+#ifndef CAIRN_SERVER_REPLICATION_REPLICA_FULL_SYNC_RECEIVE_H
+#define CAIRN_SERVER_REPLICATION_REPLICA_FULL_SYNC_RECEIVE_H
 
 #include "base/err.h"
 #include "server/replication/wire/full_sync_frame.h"

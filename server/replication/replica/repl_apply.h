@@ -1,8 +1,8 @@
 /*
  * repl_apply.h - what applies a primary's stream, command by command: the link thread has one, and so has each lane (repl_apply_threads.h).
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_APPLY_H
-#define CAIRN_SERVER_REPLICATION_REPL_APPLY_H
+#ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPL_APPLY_H
+#define CAIRN_SERVER_REPLICATION_REPLICA_REPL_APPLY_H
 
 #include "base/buf.h"
 #include "server/run/execute.h"

@@ -1,8 +1,8 @@
 /*
  * repl_apply_priv.h - what repl_apply.c shares with repl_apply_multi.c.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_APPLY_PRIV_H
-#define CAIRN_SERVER_REPLICATION_REPL_APPLY_PRIV_H
+#ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPL_APPLY_PRIV_H
+#define CAIRN_SERVER_REPLICATION_REPLICA_REPL_APPLY_PRIV_H
 
 #include "server/replication/replica/repl_apply.h"
 

@@ -5,8 +5,8 @@
  * command to the lane that its slot belongs to, parses what comes behind the wave meanwhile, puts the frames into the log in the
  * stream's order, and unlocks when every lane has landed what its commands changed.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_APPLY_THREADS_H
-#define CAIRN_SERVER_REPLICATION_REPL_APPLY_THREADS_H
+#ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPL_APPLY_THREADS_H
+#define CAIRN_SERVER_REPLICATION_REPLICA_REPL_APPLY_THREADS_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -5,8 +5,8 @@
  * To the rest of replication a rewind is a third form of full sync: the master answers PSYNC with +FULLRESYNC, the replica fills the
  * stage, and one durable step puts the stage in place.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_REWIND_H
-#define CAIRN_SERVER_REPLICATION_REPL_REWIND_H
+#ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPL_REWIND_H
+#define CAIRN_SERVER_REPLICATION_REPLICA_REPL_REWIND_H
 
 #include <stdbool.h>
 

@@ -8,8 +8,8 @@
  * The function is pure, so the server and the simulator share it. repl_copy_state.c and repl_peer.c collect the facts, and
  * docs/internals/replication.md explains the rules. In a synchronous shard, the rules of the in-sync set apply in addition.
  */
-#ifndef CAIRN_SERVER_REPLICATION_COPY_RULES_H
-#define CAIRN_SERVER_REPLICATION_COPY_RULES_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_COPY_RULES_H
+#define CAIRN_SERVER_REPLICATION_STATE_COPY_RULES_H
 
 #include <stdbool.h>
 

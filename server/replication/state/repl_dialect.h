@@ -4,8 +4,8 @@
  * A replica asks a Redis or Valkey master for its modules and their settings. A Cairn node passes its master's bytes on unchanged, so it
  * tells its own replicas their dialect. A replica that would have to apply bytes of an unknown dialect takes a full sync instead.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_DIALECT_H
-#define CAIRN_SERVER_REPLICATION_REPL_DIALECT_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_REPL_DIALECT_H
+#define CAIRN_SERVER_REPLICATION_STATE_REPL_DIALECT_H
 
 #include <stdatomic.h>
 

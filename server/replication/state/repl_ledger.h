@@ -9,8 +9,8 @@
  *
  * Threads: any, unless a function says otherwise. The locks inside are leaves, but for those of the log.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_LEDGER_H
-#define CAIRN_SERVER_REPLICATION_REPL_LEDGER_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_REPL_LEDGER_H
+#define CAIRN_SERVER_REPLICATION_STATE_REPL_LEDGER_H
 
 #include "cluster/model/ledger.h"
 

@@ -5,8 +5,8 @@
  * its place: such a log grows again under the same id, with other writes. A replica therefore tells the primary what the bytes
  * before its offset are; only if the primary's are the same does the stream go on from there.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_TAIL_SUM_H
-#define CAIRN_SERVER_REPLICATION_REPL_TAIL_SUM_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_REPL_TAIL_SUM_H
+#define CAIRN_SERVER_REPLICATION_STATE_REPL_TAIL_SUM_H
 
 #include "base/err.h"
 #include "server/replication/wire/repl_text.h"

@@ -3,8 +3,8 @@
  *
  * With replica-skip-unapplied it skips the write and goes on.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_UNAPPLIED_H
-#define CAIRN_SERVER_REPLICATION_REPL_UNAPPLIED_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_REPL_UNAPPLIED_H
+#define CAIRN_SERVER_REPLICATION_STATE_REPL_UNAPPLIED_H
 
 #include "base/err.h"
 #include "base/slice.h"

@@ -5,8 +5,8 @@
  * The master opens its view and appends PING "cairn-view <id>" to the log while commands are stopped. A replica opens its own when it comes
  * to that mark. A node has one such view at a time, and closes it after a minute without use.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_VERIFY_H
-#define CAIRN_SERVER_REPLICATION_REPL_VERIFY_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_REPL_VERIFY_H
+#define CAIRN_SERVER_REPLICATION_STATE_REPL_VERIFY_H
 
 #include "base/err.h"
 #include "base/slice.h"

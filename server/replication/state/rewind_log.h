@@ -1,8 +1,8 @@
 /*
  * rewind_log.h - a walk over the effects in a part of the log, each with the keys that it changes. Both sides of a rewind use it.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REWIND_LOG_H
-#define CAIRN_SERVER_REPLICATION_REWIND_LOG_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_REWIND_LOG_H
+#define CAIRN_SERVER_REPLICATION_STATE_REWIND_LOG_H
 
 #include "base/err.h"
 #include "persistence/recovery.h"

@@ -4,8 +4,8 @@
  *
  * A slot stays listed until its import succeeds, or until the import has failed and the slot is empty.
  */
-#ifndef CAIRN_SERVER_REPLICATION_SLOT_IMPORTS_H
-#define CAIRN_SERVER_REPLICATION_SLOT_IMPORTS_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_SLOT_IMPORTS_H
+#define CAIRN_SERVER_REPLICATION_STATE_SLOT_IMPORTS_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -1,8 +1,8 @@
 /*
  * slot_keys.h - a walk over the keys of some slots that may delete them as it goes.
  */
-#ifndef CAIRN_SERVER_REPLICATION_SLOT_KEYS_H
-#define CAIRN_SERVER_REPLICATION_SLOT_KEYS_H
+#ifndef CAIRN_SERVER_REPLICATION_STATE_SLOT_KEYS_H
+#define CAIRN_SERVER_REPLICATION_STATE_SLOT_KEYS_H
 
 #include "base/err.h"
 #include "base/slice.h"

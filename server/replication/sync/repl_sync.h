@@ -6,8 +6,8 @@
  *
  * Threads: any, unless noted.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_SYNC_H
-#define CAIRN_SERVER_REPLICATION_REPL_SYNC_H
+#ifndef CAIRN_SERVER_REPLICATION_SYNC_REPL_SYNC_H
+#define CAIRN_SERVER_REPLICATION_SYNC_REPL_SYNC_H
 
 #include "base/err.h"
 #include "cluster/sync/sync.h"

@@ -8,8 +8,8 @@
  *
  * Locks: a keeper's lock comes before `lock`. Under `lock` only the commit gate is called.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_SYNC_PRIV_H
-#define CAIRN_SERVER_REPLICATION_REPL_SYNC_PRIV_H
+#ifndef CAIRN_SERVER_REPLICATION_SYNC_REPL_SYNC_PRIV_H
+#define CAIRN_SERVER_REPLICATION_SYNC_REPL_SYNC_PRIV_H
 
 #include "base/background.h"
 #include "server/replication/state/repl_state.h"

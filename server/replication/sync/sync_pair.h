@@ -7,8 +7,8 @@
  * Pure. It takes the events of cluster/sync/sync.h and gives the same view as the cluster core. After each call the caller saves the text
  * if it has changed, and only then acts on the view or the answer.
  */
-#ifndef CAIRN_SERVER_REPLICATION_SYNC_PAIR_H
-#define CAIRN_SERVER_REPLICATION_SYNC_PAIR_H
+#ifndef CAIRN_SERVER_REPLICATION_SYNC_SYNC_PAIR_H
+#define CAIRN_SERVER_REPLICATION_SYNC_SYNC_PAIR_H
 
 #include "cluster/sync/sync.h"
 

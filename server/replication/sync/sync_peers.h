@@ -9,8 +9,8 @@
  *
  * The master waits for a replica in every stage but OUTSIDE. Pure: times are arguments, in microseconds of one clock.
  */
-#ifndef CAIRN_SERVER_REPLICATION_SYNC_PEERS_H
-#define CAIRN_SERVER_REPLICATION_SYNC_PEERS_H
+#ifndef CAIRN_SERVER_REPLICATION_SYNC_SYNC_PEERS_H
+#define CAIRN_SERVER_REPLICATION_SYNC_SYNC_PEERS_H
 
 #include "base/types.h"
 #include "cluster/sync/sync.h"

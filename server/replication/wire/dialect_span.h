@@ -1,8 +1,8 @@
 /*
  * dialect_span.h - a part of the replication stream that has one dialect, and its text on disk and on the wire.
  */
-#ifndef CAIRN_SERVER_REPLICATION_DIALECT_SPAN_H
-#define CAIRN_SERVER_REPLICATION_DIALECT_SPAN_H
+#ifndef CAIRN_SERVER_REPLICATION_WIRE_DIALECT_SPAN_H
+#define CAIRN_SERVER_REPLICATION_WIRE_DIALECT_SPAN_H
 
 #include "persistence/history.h"
 #include "server/run/dialect.h"

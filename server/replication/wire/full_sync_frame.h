@@ -21,8 +21,8 @@
  * CHUNKs follow in order, without gaps, from the place that the receiver asked for. A receiver that has named COPY_LIBRARIES_CAPA then
  * gets the function libraries as an RDB file has them, cut into LIBRARIES frames. END is the last frame.
  */
-#ifndef CAIRN_SERVER_REPLICATION_FULL_SYNC_FRAME_H
-#define CAIRN_SERVER_REPLICATION_FULL_SYNC_FRAME_H
+#ifndef CAIRN_SERVER_REPLICATION_WIRE_FULL_SYNC_FRAME_H
+#define CAIRN_SERVER_REPLICATION_WIRE_FULL_SYNC_FRAME_H
 
 #include "base/buf.h"
 #include "base/err.h"

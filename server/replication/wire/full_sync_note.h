@@ -12,8 +12,8 @@
  * A row follows when its piece has been written. Nothing is synced: in the same boot what was written is there; in another one
  * each piece is compared with its sum.
  */
-#ifndef CAIRN_SERVER_REPLICATION_FULL_SYNC_NOTE_H
-#define CAIRN_SERVER_REPLICATION_FULL_SYNC_NOTE_H
+#ifndef CAIRN_SERVER_REPLICATION_WIRE_FULL_SYNC_NOTE_H
+#define CAIRN_SERVER_REPLICATION_WIRE_FULL_SYNC_NOTE_H
 
 #include "persistence/vfs.h"
 #include "server/replication/wire/full_sync_frame.h"

@@ -3,8 +3,8 @@
  *
  * Pure functions on bytes of somebody else (tests/fuzz/fuzz_repl.c). Ids come out valid: 40 hex digits.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REPL_TEXT_H
-#define CAIRN_SERVER_REPLICATION_REPL_TEXT_H
+#ifndef CAIRN_SERVER_REPLICATION_WIRE_REPL_TEXT_H
+#define CAIRN_SERVER_REPLICATION_WIRE_REPL_TEXT_H
 
 #include <stdbool.h>
 

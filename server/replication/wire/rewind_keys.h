@@ -1,8 +1,8 @@
 /*
  * rewind_keys.h - the set of keys that a rewind copies whole: pairs of database and name, in the order in which they were added.
  */
-#ifndef CAIRN_SERVER_REPLICATION_REWIND_KEYS_H
-#define CAIRN_SERVER_REPLICATION_REWIND_KEYS_H
+#ifndef CAIRN_SERVER_REPLICATION_WIRE_REWIND_KEYS_H
+#define CAIRN_SERVER_REPLICATION_WIRE_REWIND_KEYS_H
 
 #include "base/buf.h"
 #include "base/err.h"

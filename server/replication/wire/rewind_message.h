@@ -21,8 +21,8 @@
  *   END      keys in all databases
  *   WAIT     (keeps the link alive)
  */
-#ifndef CAIRN_SERVER_REPLICATION_REWIND_MESSAGE_H
-#define CAIRN_SERVER_REPLICATION_REWIND_MESSAGE_H
+#ifndef CAIRN_SERVER_REPLICATION_WIRE_REWIND_MESSAGE_H
+#define CAIRN_SERVER_REPLICATION_WIRE_REWIND_MESSAGE_H
 
 #include "base/buf.h"
 #include "base/err.h"

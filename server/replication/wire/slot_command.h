@@ -11,8 +11,8 @@
  * Both servers also pass on other SYNCSLOTS commands of the migration's own connection, which change no keys.
  * Pure functions of outside bytes.
  */
-#ifndef CAIRN_SERVER_REPLICATION_SLOT_COMMAND_H
-#define CAIRN_SERVER_REPLICATION_SLOT_COMMAND_H
+#ifndef CAIRN_SERVER_REPLICATION_WIRE_SLOT_COMMAND_H
+#define CAIRN_SERVER_REPLICATION_WIRE_SLOT_COMMAND_H
 
 #include "base/slice.h"
 #include "base/types.h"

@@ -1,8 +1,8 @@
 /*
  * vm.h - what scripts need beyond the public interface of Lua 5.1. The system's library is changed only when the program is linked.
  */
-#ifndef CAIRN_SERVER_SCRIPT_VM_H
-#define CAIRN_SERVER_SCRIPT_VM_H
+#ifndef CAIRN_SERVER_SCRIPT_VM_VM_H
+#define CAIRN_SERVER_SCRIPT_VM_VM_H
 
 #include <lua.h>
 #include <stdbool.h>

@@ -1,8 +1,8 @@
 /*
  * fetch.h - the files of one node's snapshot into the repository, but for those that are there.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_FETCH_H
-#define CAIRN_TOOLS_SNAPSHOT_FETCH_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_BACKUP_FETCH_H
+#define CAIRN_TOOLS_SNAPSHOT_BACKUP_FETCH_H
 
 #include "tools/snapshot/client/link.h"
 #include "tools/snapshot/common/progress.h"

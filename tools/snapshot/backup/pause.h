@@ -1,8 +1,8 @@
 /*
  * pause.h - pauses the writes of all masters for a moment, without ending a pause that somebody else has asked for.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_PAUSE_H
-#define CAIRN_TOOLS_SNAPSHOT_PAUSE_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_BACKUP_PAUSE_H
+#define CAIRN_TOOLS_SNAPSHOT_BACKUP_PAUSE_H
 
 #include "tools/snapshot/client/link.h"
 

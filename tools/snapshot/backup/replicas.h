@@ -1,8 +1,8 @@
 /*
  * replicas.h - backups that are copied from replicas: whether a replica has its master's data, and waiting until it has all of it.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_REPLICAS_H
-#define CAIRN_TOOLS_SNAPSHOT_REPLICAS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_BACKUP_REPLICAS_H
+#define CAIRN_TOOLS_SNAPSHOT_BACKUP_REPLICAS_H
 
 #include "base/types.h"
 #include "tools/snapshot/client/link.h"

@@ -1,8 +1,8 @@
 /*
  * report.h - nodes are told of their backups, for INFO, metrics and alerts.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_REPORT_H
-#define CAIRN_TOOLS_SNAPSHOT_REPORT_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_BACKUP_REPORT_H
+#define CAIRN_TOOLS_SNAPSHOT_BACKUP_REPORT_H
 
 #include "tools/snapshot/client/link.h"
 #include "tools/snapshot/repository/repository.h"

@@ -1,8 +1,8 @@
 /*
  * functions.h - function libraries belong to no key, so they are collected from the opened data and loaded on every master of the target.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_FUNCTIONS_H
-#define CAIRN_TOOLS_SNAPSHOT_FUNCTIONS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_FUNCTIONS_H
+#define CAIRN_TOOLS_SNAPSHOT_CLIENT_FUNCTIONS_H
 
 #include "tools/snapshot/client/target.h"
 

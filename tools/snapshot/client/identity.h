@@ -4,8 +4,8 @@
  * An address is not an identity: another node may have got it since the cluster listed it, or since the last connection. The checks use
  * only commands that Redis and Valkey have too.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_IDENTITY_H
-#define CAIRN_TOOLS_SNAPSHOT_IDENTITY_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_IDENTITY_H
+#define CAIRN_TOOLS_SNAPSHOT_CLIENT_IDENTITY_H
 
 #include "tools/snapshot/client/nodes.h"
 

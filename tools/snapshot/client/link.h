@@ -1,8 +1,8 @@
 /*
  * link.h - a connection to a node: TCP, TLS or a Unix socket; blocking, with a time limit for each wait.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_LINK_H
-#define CAIRN_TOOLS_SNAPSHOT_LINK_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_LINK_H
+#define CAIRN_TOOLS_SNAPSHOT_CLIENT_LINK_H
 
 #include "base/words.h"
 #include "tools/snapshot/client/answer.h"

@@ -1,8 +1,8 @@
 /*
  * nodes.h - the masters of a cluster, as one of its nodes describes them.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_NODES_H
-#define CAIRN_TOOLS_SNAPSHOT_NODES_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_NODES_H
+#define CAIRN_TOOLS_SNAPSHOT_CLIENT_NODES_H
 
 #include "tools/snapshot/client/link.h"
 #include "tools/snapshot/repository/manifest.h"

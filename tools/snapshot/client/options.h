@@ -1,8 +1,8 @@
 /*
  * options.h - a command's words: options in any order among the others, and --help from the same rows.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_OPTIONS_H
-#define CAIRN_TOOLS_SNAPSHOT_OPTIONS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_OPTIONS_H
+#define CAIRN_TOOLS_SNAPSHOT_CLIENT_OPTIONS_H
 
 #include "tools/snapshot/client/link.h"
 

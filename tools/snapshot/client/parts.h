@@ -1,8 +1,8 @@
 /*
  * parts.h - the commands of cairn-snapshot. argv[0] is the command's name; each returns the exit status.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_PARTS_H
-#define CAIRN_TOOLS_SNAPSHOT_PARTS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_PARTS_H
+#define CAIRN_TOOLS_SNAPSHOT_CLIENT_PARTS_H
 
 #include "tools/snapshot/client/options.h"
 

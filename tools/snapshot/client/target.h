@@ -1,8 +1,8 @@
 /*
  * target.h - where keys go: a running node, or a cluster, whose slots are followed while they move.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_TARGET_H
-#define CAIRN_TOOLS_SNAPSHOT_TARGET_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_TARGET_H
+#define CAIRN_TOOLS_SNAPSHOT_CLIENT_TARGET_H
 
 #include "base/types.h"
 #include "tools/snapshot/client/link.h"

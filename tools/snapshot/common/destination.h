@@ -1,8 +1,8 @@
 /*
  * destination.h - the folder that a restore or a new repository is about to fill.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_DESTINATION_H
-#define CAIRN_TOOLS_SNAPSHOT_DESTINATION_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_COMMON_DESTINATION_H
+#define CAIRN_TOOLS_SNAPSHOT_COMMON_DESTINATION_H
 
 #include "base/err.h"
 

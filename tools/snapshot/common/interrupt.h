@@ -3,8 +3,8 @@
  *
  * The process then ends by that signal, whatever its main thread is doing. A second signal ends it at once.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_INTERRUPT_H
-#define CAIRN_TOOLS_SNAPSHOT_INTERRUPT_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_COMMON_INTERRUPT_H
+#define CAIRN_TOOLS_SNAPSHOT_COMMON_INTERRUPT_H
 
 #include "persistence/s3/s3.h"
 

@@ -1,8 +1,8 @@
 /*
  * moment.h - times and log entries as operators write them.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_MOMENT_H
-#define CAIRN_TOOLS_SNAPSHOT_MOMENT_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_COMMON_MOMENT_H
+#define CAIRN_TOOLS_SNAPSHOT_COMMON_MOMENT_H
 
 #include "base/types.h"
 

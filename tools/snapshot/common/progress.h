@@ -2,8 +2,8 @@
  * progress.h - how far a long command is: a line that is written again and again on a terminal, nothing elsewhere; and its rate, which may
  * be limited.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_PROGRESS_H
-#define CAIRN_TOOLS_SNAPSHOT_PROGRESS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_COMMON_PROGRESS_H
+#define CAIRN_TOOLS_SNAPSHOT_COMMON_PROGRESS_H
 
 #include "base/rate_limit.h"
 

@@ -3,8 +3,8 @@
  *
  * The key of an encrypted repository is optional. Without it, the checks rely on names, sizes and the headers of the files.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_COPY_CHECK_H
-#define CAIRN_TOOLS_SNAPSHOT_COPY_CHECK_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_MAINTAIN_COPY_CHECK_H
+#define CAIRN_TOOLS_SNAPSHOT_MAINTAIN_COPY_CHECK_H
 
 #include "persistence/archive.h"
 #include "tools/snapshot/maintain/listing.h"

@@ -4,8 +4,8 @@
  * A machine that is rolled back, together with its repository, archives other writes under the names and positions of the undone ones. The
  * names and sizes of the segments may be the same on both sides, so only their content shows that.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_COPY_FORK_H
-#define CAIRN_TOOLS_SNAPSHOT_COPY_FORK_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_MAINTAIN_COPY_FORK_H
+#define CAIRN_TOOLS_SNAPSHOT_MAINTAIN_COPY_FORK_H
 
 #include "tools/snapshot/maintain/copy_check.h"
 

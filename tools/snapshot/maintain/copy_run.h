@@ -3,8 +3,8 @@
  *
  * The texts of the runs must have been read, in sides->runs and in sides->to. Each function takes any object of the run.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_COPY_RUN_H
-#define CAIRN_TOOLS_SNAPSHOT_COPY_RUN_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_MAINTAIN_COPY_RUN_H
+#define CAIRN_TOOLS_SNAPSHOT_MAINTAIN_COPY_RUN_H
 
 #include "tools/snapshot/maintain/copy_check.h"
 

@@ -1,8 +1,8 @@
 /*
  * listing.h - the names and sizes of the files of a repository, in a folder or a bucket, as push and pull compare them.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_LISTING_H
-#define CAIRN_TOOLS_SNAPSHOT_LISTING_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_MAINTAIN_LISTING_H
+#define CAIRN_TOOLS_SNAPSHOT_MAINTAIN_LISTING_H
 
 #include "base/buf.h"
 #include "base/types.h"

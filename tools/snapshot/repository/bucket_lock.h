@@ -1,8 +1,8 @@
 /*
  * bucket_lock.h - the lock of a repository in object storage: shared by those who add, exclusive for who deletes.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_BUCKET_LOCK_H
-#define CAIRN_TOOLS_SNAPSHOT_BUCKET_LOCK_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_BUCKET_LOCK_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_BUCKET_LOCK_H
 
 #include "persistence/s3/s3.h"
 

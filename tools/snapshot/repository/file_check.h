@@ -1,8 +1,8 @@
 /*
  * file_check.h - reads a file of a backup to find out whether it is damaged.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_FILE_CHECK_H
-#define CAIRN_TOOLS_SNAPSHOT_FILE_CHECK_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_FILE_CHECK_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_FILE_CHECK_H
 
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/repository/repository.h"

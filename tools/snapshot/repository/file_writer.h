@@ -4,8 +4,8 @@
  * The disk writes one buffer while the caller fills the other. Little is left for the final sync, so a node on the same disk does not
  * wait behind a whole file. A file system that refuses direct I/O gets ordinary writes.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_FILE_WRITER_H
-#define CAIRN_TOOLS_SNAPSHOT_FILE_WRITER_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_FILE_WRITER_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_FILE_WRITER_H
 
 #include "base/err.h"
 #include "base/slice.h"

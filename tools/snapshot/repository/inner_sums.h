@@ -4,8 +4,8 @@
  * The repository's own sum only shows that a file is what the server sent. Versions before the server checked its files may have sent
  * damaged ones.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_INNER_SUMS_H
-#define CAIRN_TOOLS_SNAPSHOT_INNER_SUMS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_INNER_SUMS_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_INNER_SUMS_H
 
 #include "base/err.h"
 

@@ -10,8 +10,8 @@
  *
  * A missing or damaged record counts as empty. That is safe, because push --delete then deletes less.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_PRUNED_H
-#define CAIRN_TOOLS_SNAPSHOT_PRUNED_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_PRUNED_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_PRUNED_H
 
 #include "base/buf.h"
 #include "base/err.h"

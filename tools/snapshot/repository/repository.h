@@ -7,8 +7,8 @@
  * (4) Of an encrypted one all but the mark is encrypted (persistence/encrypted), and sums are of what is on the disk: whoever copies the
  *     repository needs no key.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_H
-#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_REPOSITORY_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_REPOSITORY_H
 
 #include "persistence/encrypted/encrypted_file.h"
 #include "persistence/s3/s3.h"

@@ -1,8 +1,8 @@
 /*
  * repository_priv.h - a repository from inside, and what differs between the media that it may lie on.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_PRIV_H
-#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_PRIV_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_REPOSITORY_PRIV_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_REPOSITORY_PRIV_H
 
 #include "tools/snapshot/repository/repository.h"
 

@@ -6,8 +6,8 @@
  *   sync-replication yes|no
  *   sync-min-copies <number>
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_SETTINGS_H
-#define CAIRN_TOOLS_SNAPSHOT_SETTINGS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_SETTINGS_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_SETTINGS_H
 
 #include "base/slice.h"
 

@@ -2,8 +2,8 @@
  * uploads.h - the multipart uploads that killed commands and servers have left in a bucket. They are billed, but no listing of objects
  * shows them.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_UPLOADS_H
-#define CAIRN_TOOLS_SNAPSHOT_UPLOADS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_UPLOADS_H
+#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_UPLOADS_H
 
 #include "tools/snapshot/repository/repository.h"
 

@@ -1,8 +1,8 @@
 /*
  * drill.h - verify --restore: restores into a scratch folder, starts a server on it and reads all the data.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_DRILL_H
-#define CAIRN_TOOLS_SNAPSHOT_DRILL_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_DRILL_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_DRILL_H
 
 #include "tools/snapshot/timeline/plan.h"
 

@@ -1,8 +1,8 @@
 /*
  * dump_file.h - an RDB file, append-only file or append-only directory of Redis, loaded into a temporary cairn-server.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_DUMP_FILE_H
-#define CAIRN_TOOLS_SNAPSHOT_DUMP_FILE_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_DUMP_FILE_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_DUMP_FILE_H
 
 #include "tools/snapshot/restore/findings.h"
 #include "tools/snapshot/restore/helper.h"

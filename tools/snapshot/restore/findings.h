@@ -1,8 +1,8 @@
 /*
  * findings.h - the lines that `inspect` and `import` print about what Cairn does not support, and their counts.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_FINDINGS_H
-#define CAIRN_TOOLS_SNAPSHOT_FINDINGS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_FINDINGS_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_FINDINGS_H
 
 #include "base/buf.h"
 

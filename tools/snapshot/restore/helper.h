@@ -1,8 +1,8 @@
 /*
  * helper.h - a cairn-server of this program's own, on a Unix socket: it opens what only a server can read, and is asked like any other.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_HELPER_H
-#define CAIRN_TOOLS_SNAPSHOT_HELPER_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_HELPER_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_HELPER_H
 
 #include "persistence/vfs.h"
 #include "tools/snapshot/client/link.h"

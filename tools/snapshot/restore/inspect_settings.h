@@ -1,8 +1,8 @@
 /*
  * inspect_settings.h - which settings of a running Redis or Valkey Cairn would refuse, or accept without effect.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_INSPECT_SETTINGS_H
-#define CAIRN_TOOLS_SNAPSHOT_INSPECT_SETTINGS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_INSPECT_SETTINGS_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_INSPECT_SETTINGS_H
 
 #include "tools/snapshot/client/answer.h"
 #include "tools/snapshot/restore/findings.h"

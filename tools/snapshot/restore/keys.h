@@ -1,8 +1,8 @@
 /*
  * keys.h - keys of one server put into another one or into a cluster, by DUMP and RESTORE.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_KEYS_H
-#define CAIRN_TOOLS_SNAPSHOT_KEYS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_KEYS_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_KEYS_H
 
 #include "tools/snapshot/client/functions.h"
 #include "tools/snapshot/client/target.h"

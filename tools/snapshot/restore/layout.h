@@ -1,8 +1,8 @@
 /*
  * layout.h - the nodes of a restored cluster: their addresses, their new ids, and the nodes.conf that each one starts with.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_LAYOUT_H
-#define CAIRN_TOOLS_SNAPSHOT_LAYOUT_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_LAYOUT_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_LAYOUT_H
 
 #include "tools/snapshot/timeline/sources.h"
 

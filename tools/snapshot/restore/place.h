@@ -1,8 +1,8 @@
 /*
  * place.h - a node of a backup, and the archived log after it, as a data folder.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_PLACE_H
-#define CAIRN_TOOLS_SNAPSHOT_PLACE_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_PLACE_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_PLACE_H
 
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/timeline/sources.h"

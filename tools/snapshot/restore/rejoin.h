@@ -1,8 +1,8 @@
 /*
  * rejoin.h - restore --rejoin: asks a running cluster which of its masters a restored one is going to replace.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_REJOIN_H
-#define CAIRN_TOOLS_SNAPSHOT_REJOIN_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_REJOIN_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_REJOIN_H
 
 #include "tools/snapshot/client/link.h"
 #include "tools/snapshot/timeline/plan.h"

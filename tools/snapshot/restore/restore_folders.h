@@ -1,8 +1,8 @@
 /*
  * restore_folders.h - a plan as data folders: of a single server, of one node of a cluster, or of all its masters and replicas.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_FOLDERS_H
-#define CAIRN_TOOLS_SNAPSHOT_RESTORE_FOLDERS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_RESTORE_FOLDERS_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_RESTORE_FOLDERS_H
 
 #include "tools/snapshot/restore/rejoin.h"
 #include "tools/snapshot/timeline/plan.h"

@@ -4,8 +4,8 @@
  * A server whose data directory was rolled back keeps its replication ID. Its backups then fit the archive of the undone writes by ID and
  * position, but not by content.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_SEAM_H
-#define CAIRN_TOOLS_SNAPSHOT_SEAM_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_SEAM_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_SEAM_H
 
 #include "tools/snapshot/timeline/sources.h"
 

@@ -1,8 +1,8 @@
 /*
  * slots.h - whole slots of one server put into an empty one or an empty cluster, as rows: several times as fast as key by key.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_SLOTS_H
-#define CAIRN_TOOLS_SNAPSHOT_SLOTS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_SLOTS_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_SLOTS_H
 
 #include "tools/snapshot/restore/keys.h"
 

@@ -1,8 +1,8 @@
 /*
  * steps.h - prints what the operator has to do with restored folders.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_STEPS_H
-#define CAIRN_TOOLS_SNAPSHOT_STEPS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_STEPS_H
+#define CAIRN_TOOLS_SNAPSHOT_RESTORE_STEPS_H
 
 #include "tools/snapshot/restore/layout.h"
 #include "tools/snapshot/restore/restore_folders.h"

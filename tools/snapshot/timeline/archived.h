@@ -1,8 +1,8 @@
 /*
  * archived.h - the log of masters in a repository (persistence/archive.h): verified and pruned.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_ARCHIVED_H
-#define CAIRN_TOOLS_SNAPSHOT_ARCHIVED_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_ARCHIVED_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_ARCHIVED_H
 
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/repository/pruned.h"

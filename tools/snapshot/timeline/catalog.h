@@ -6,8 +6,8 @@
  *
  * Damage does not stop the reading: it is recorded, and each command decides whether it can go on without the damaged part.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_CATALOG_H
-#define CAIRN_TOOLS_SNAPSHOT_CATALOG_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_CATALOG_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_CATALOG_H
 
 #include "persistence/archive_notes.h"
 #include "tools/snapshot/repository/repository.h"

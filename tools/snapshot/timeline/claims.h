@@ -1,8 +1,8 @@
 /*
  * claims.h - which master of a cluster owned each slot at a moment, according to the notes of the archived runs.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_CLAIMS_H
-#define CAIRN_TOOLS_SNAPSHOT_CLAIMS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_CLAIMS_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_CLAIMS_H
 
 #include "tools/snapshot/timeline/sources.h"
 

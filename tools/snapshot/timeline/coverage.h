@@ -3,8 +3,8 @@
  *
  * The masters of a cluster archive at different times, so its archive is complete only as far as that of the slowest one.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_COVERAGE_H
-#define CAIRN_TOOLS_SNAPSHOT_COVERAGE_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_COVERAGE_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_COVERAGE_H
 
 #include "tools/snapshot/timeline/catalog.h"
 

@@ -1,8 +1,8 @@
 /*
  * entry.h - the effects of the archived log as `cairn-snapshot log` shows them: which ones a search selects, and how they are printed.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_ENTRY_H
-#define CAIRN_TOOLS_SNAPSHOT_ENTRY_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_ENTRY_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_ENTRY_H
 
 #include "base/buf.h"
 #include "engine/set/slot/journal.h"

@@ -1,8 +1,8 @@
 /*
  * lost_run.h - finds archived log that the catalog does not show, because the text of its run (log/<run>.run) is missing.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_LOST_RUN_H
-#define CAIRN_TOOLS_SNAPSHOT_LOST_RUN_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_LOST_RUN_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_LOST_RUN_H
 
 #include "tools/snapshot/timeline/catalog.h"
 

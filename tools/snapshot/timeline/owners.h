@@ -1,8 +1,8 @@
 /*
  * owners.h - which server or cluster each backup and each archived history belongs to, and how operators name it.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_OWNERS_H
-#define CAIRN_TOOLS_SNAPSHOT_OWNERS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_OWNERS_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_OWNERS_H
 
 #include "tools/snapshot/client/link.h"
 #include "tools/snapshot/timeline/catalog.h"

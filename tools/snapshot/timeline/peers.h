@@ -3,8 +3,8 @@
  *
  * A node keeps its id when it leaves a cluster and joins another one. An id therefore means something only together with a time.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_PEERS_H
-#define CAIRN_TOOLS_SNAPSHOT_PEERS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_PEERS_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_PEERS_H
 
 #include "tools/snapshot/timeline/catalog.h"
 

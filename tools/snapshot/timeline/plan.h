@@ -1,8 +1,8 @@
 /*
  * plan.h - turns what the operator asked for into a backup and its sources. Where that would be a guess, it refuses and lists the choices.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_PLAN_H
-#define CAIRN_TOOLS_SNAPSHOT_PLAN_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_PLAN_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_PLAN_H
 
 #include "tools/snapshot/timeline/owners.h"
 #include "tools/snapshot/timeline/sources.h"

@@ -2,8 +2,8 @@
  * recent.h - what a restore to just before a mistake needs from the archive: the entry that --before names, and the last seconds of the
  * log, which running masters may not have archived yet.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_RECENT_H
-#define CAIRN_TOOLS_SNAPSHOT_RECENT_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_RECENT_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_RECENT_H
 
 #include "tools/snapshot/timeline/catalog.h"
 #include "tools/snapshot/timeline/until.h"

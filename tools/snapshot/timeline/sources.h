@@ -2,8 +2,8 @@
  * sources.h - where the data of a moment comes from: for each master of that moment a node of a backup, the history whose archived log
  * continues it, and the slots to take from it.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_SOURCES_H
-#define CAIRN_TOOLS_SNAPSHOT_SOURCES_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_SOURCES_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_SOURCES_H
 
 #include "tools/snapshot/repository/settings.h"
 #include "tools/snapshot/timeline/catalog.h"

@@ -1,8 +1,8 @@
 /*
  * until.h - the moment at which a point-in-time recovery ends.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_UNTIL_H
-#define CAIRN_TOOLS_SNAPSHOT_UNTIL_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_UNTIL_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_UNTIL_H
 
 #include "base/err.h"
 #include "tools/snapshot/common/moment.h"

@@ -1,8 +1,8 @@
 /*
  * way.h - the archived runs that lead from a node of a backup to a moment, and their frames as one more segment of the restored log.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_WAY_H
-#define CAIRN_TOOLS_SNAPSHOT_WAY_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_WAY_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_WAY_H
 
 #include "tools/snapshot/timeline/sources.h"
 

@@ -1,8 +1,8 @@
 /*
  * ordered_peek.h - a look at the rows of a stream that are in memory, for callers that can tell whether a row is the one they need.
  */
-#ifndef CAIRN_ENGINE_SET_ORDERED_PEEK_H
-#define CAIRN_ENGINE_SET_ORDERED_PEEK_H
+#ifndef CAIRN_ENGINE_SET_TXN_ROWS_ORDERED_PEEK_H
+#define CAIRN_ENGINE_SET_TXN_ROWS_ORDERED_PEEK_H
 
 #include "engine/set/object/obj.h"
 

@@ -3,8 +3,8 @@
  *
  * Memory keeps the elements that the store has, and notes those that it lacks. The command's own look-ups then need no store.
  */
-#ifndef CAIRN_ENGINE_SET_PRELOAD_H
-#define CAIRN_ENGINE_SET_PRELOAD_H
+#ifndef CAIRN_ENGINE_SET_TXN_ROWS_PRELOAD_H
+#define CAIRN_ENGINE_SET_TXN_ROWS_PRELOAD_H
 
 #include "engine/set/txn/txn.h"
 

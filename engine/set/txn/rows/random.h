@@ -1,8 +1,8 @@
 /*
  * random.h - random keys, and many random elements of a BIG object at once. Single elements are drawn through txn.h.
  */
-#ifndef CAIRN_ENGINE_SET_RANDOM_H
-#define CAIRN_ENGINE_SET_RANDOM_H
+#ifndef CAIRN_ENGINE_SET_TXN_ROWS_RANDOM_H
+#define CAIRN_ENGINE_SET_TXN_ROWS_RANDOM_H
 
 #include "engine/set/txn/txn.h"
 

@@ -1,8 +1,8 @@
 /*
  * rows_priv.h - the elements of big objects as rows: walks over them, and how a transaction writes them to the store.
  */
-#ifndef CAIRN_ENGINE_SET_ROWS_PRIV_H
-#define CAIRN_ENGINE_SET_ROWS_PRIV_H
+#ifndef CAIRN_ENGINE_SET_TXN_ROWS_ROWS_PRIV_H
+#define CAIRN_ENGINE_SET_TXN_ROWS_ROWS_PRIV_H
 
 #include "engine/set/txn/txn_priv.h"
 

@@ -3,8 +3,8 @@
  *
  * They have not changed since 5.1.5, the last release of Lua 5.1, and vm_is_patched checks them before any script runs.
  */
-#ifndef CAIRN_SERVER_SCRIPT_VM_PRIV_H
-#define CAIRN_SERVER_SCRIPT_VM_PRIV_H
+#ifndef CAIRN_SERVER_SCRIPT_VM_CORE_VM_PRIV_H
+#define CAIRN_SERVER_SCRIPT_VM_CORE_VM_PRIV_H
 
 #include <lua.h>
 #include <stdbool.h>

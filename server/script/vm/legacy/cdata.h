@@ -5,8 +5,8 @@
  * global variable that does not exist, and the sandbox asks cdata_push_global for it. Lua 5.1 calls no metamethod to compare values of
  * different types, so equality.c redirects == and ~=, and also the error of <, <=, > and >=.
  */
-#ifndef CAIRN_SERVER_SCRIPT_CDATA_H
-#define CAIRN_SERVER_SCRIPT_CDATA_H
+#ifndef CAIRN_SERVER_SCRIPT_VM_LEGACY_CDATA_H
+#define CAIRN_SERVER_SCRIPT_VM_LEGACY_CDATA_H
 
 #include <lua.h>
 #include <stdbool.h>

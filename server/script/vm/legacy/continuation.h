@@ -1,8 +1,8 @@
 /*
  * continuation.h - lets a coroutine yield inside pcall, metamethods and iterators, which LuaJIT allows and Lua 5.1 does not.
  */
-#ifndef CAIRN_SERVER_SCRIPT_CONTINUATION_H
-#define CAIRN_SERVER_SCRIPT_CONTINUATION_H
+#ifndef CAIRN_SERVER_SCRIPT_VM_LEGACY_CONTINUATION_H
+#define CAIRN_SERVER_SCRIPT_VM_LEGACY_CONTINUATION_H
 
 #include <lua.h>
 #include <stdbool.h>

@@ -3,8 +3,8 @@
  *
  * A text that Lua 5.1 refuses is translated (dialect.c) and compiled, and its bytecode is then completed (bytecode.c).
  */
-#ifndef CAIRN_SERVER_SCRIPT_DIALECT_H
-#define CAIRN_SERVER_SCRIPT_DIALECT_H
+#ifndef CAIRN_SERVER_SCRIPT_VM_LEGACY_DIALECT_H
+#define CAIRN_SERVER_SCRIPT_VM_LEGACY_DIALECT_H
 
 #include "base/buf.h"
 

@@ -1,8 +1,8 @@
 /*
  * equality.h - == and ~= between a 64-bit integer and an ordinary number, for which Lua 5.1 calls no metamethod.
  */
-#ifndef CAIRN_SERVER_SCRIPT_EQUALITY_H
-#define CAIRN_SERVER_SCRIPT_EQUALITY_H
+#ifndef CAIRN_SERVER_SCRIPT_VM_LEGACY_EQUALITY_H
+#define CAIRN_SERVER_SCRIPT_VM_LEGACY_EQUALITY_H
 
 #include <lua.h>
 #include <stdbool.h>

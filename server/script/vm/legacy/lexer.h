@@ -1,8 +1,8 @@
 /*
  * lexer.h - the tokens of a Lua text, as far as dialect.c needs them. It accepts any bytes; Lua's parser finds the errors.
  */
-#ifndef CAIRN_SERVER_SCRIPT_LEXER_H
-#define CAIRN_SERVER_SCRIPT_LEXER_H
+#ifndef CAIRN_SERVER_SCRIPT_VM_LEGACY_LEXER_H
+#define CAIRN_SERVER_SCRIPT_VM_LEGACY_LEXER_H
 
 #include "base/slice.h"
 
