@@ -131,7 +131,8 @@ def _() -> None:
                 fill(node)
             c.must("MSET", "{b}long", "ab" * 2000, "{b}short", "ab" * 1000)
             c.must("MULTI")
-            pour(c, [words] * WALKS)
+            for _ in range(WALKS // 1000):
+                equal(set(c.pipeline([words] * 1000)), {("+", b"QUEUED")})
             c.send("EXEC")
             wait_until(lambda: int(node.info("stats")["keyspace_hits"]) > 4, 30, "the read runs")
             must(node, "REPLICAOF", "127.0.0.1", free_port())

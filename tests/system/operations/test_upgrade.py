@@ -3,6 +3,7 @@
 CAIRN_RELEASED_SERVER=PROGRAM starts from that program instead of the released commits. It must have synchronous replication for the
 test of that mode.
 """
+import itertools
 from typing import Any, Iterator
 
 from harness import dump
@@ -122,13 +123,16 @@ class Shard:
         self.replica = empty
 
     def promote_replica(self, *options: str) -> None:
+        polls = itertools.count()
+
         def has_taken_over() -> bool:
             if self.replica.info("replication")["role"] == "master":
                 return True
-            with self.replica.connect() as c:           # a manual failover gives up after five seconds, which a busy machine may need
-                c.command("CLUSTER", "FAILOVER", *options)
+            if next(polls) % 20 == 0:                   # a manual failover gives up after five seconds, which a busy machine may need
+                with self.replica.connect() as c:
+                    c.command("CLUSTER", "FAILOVER", *options)
             return False
-        wait_until(has_taken_over, 120, "the replica takes over", step=1)
+        wait_until(has_taken_over, 120, "the replica takes over", step=0.05)
         self.master, self.replica = self.replica, self.master
 
     def fail_over(self) -> None:
@@ -177,21 +181,25 @@ def _() -> None:
         for node in (*cluster.nodes[:3], witness):
             must(node, "FUNCTION", "LOAD", LIBRARY)
         shards = [Shard(cluster, master, witness) for master in cluster.nodes[:3]]
-        with Writers(cluster, count=2) as writers:
+        with Writers(cluster, count=2, pauses=True) as writers:
             for shard in shards:
-                shard.upgrade_replica()
+                with writers.at_full_speed():
+                    shard.upgrade_replica()
                 writers.more()
                 if shard is shards[0]:
                     shard.change_and_compare("a released master and a new replica")
-                shard.fail_over()
+                with writers.at_full_speed():
+                    shard.fail_over()
                 shard.change_and_compare("a new master and a released replica")
                 writers.more()
-                shard.upgrade_replica()
-                shard.fail_over()
+                with writers.at_full_speed():
+                    shard.upgrade_replica()
+                    shard.fail_over()
                 writers.more()
             equal({node.binary for node in cluster.nodes}, {SUBJECT})
             shards[1].change_and_compare("both upgraded")
-            move(cluster, shards[2].master, shards[0].master, (16000, 16383))
+            with writers.at_full_speed():
+                move(cluster, shards[2].master, shards[0].master, (16000, 16383))
             writers.more()
             for writer in writers.list:
                 writer.stop()
