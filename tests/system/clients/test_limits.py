@@ -3,6 +3,7 @@ import resource
 import socket
 import time
 
+from harness.data_sets import NUMBER, digits, load
 from harness.resp import Connection, ConnectionLost, encode, plain, show
 from harness.runner import equal, skip, test, true
 from harness.server import Server, subject_is_redis, wait_until
@@ -198,17 +199,16 @@ def _():
     with Server(maxmemory=str(budget)) as server:
         with server.connect(timeout=120) as c:
             peak = 0
-            for base in range(0, keys, 1000):
-                c.pipeline([("SET", f"key:{i}", f"{i}:{value}") for i in range(base, base + 1000)])
-                if base % 20000 == 0:
-                    peak = max(peak, server.rss_bytes())
+            for base in range(0, keys, 20000):
+                load(server, range(base, base + 20000), "SET", f"key:{NUMBER}", f"{NUMBER}:{value}")
+                peak = max(peak, server.rss_bytes())
             equal(c.must("DBSIZE"), keys)
             import random
             rng = random.Random(1)
             for _ in range(30):
                 some = [rng.randrange(keys) for _ in range(200)]
-                replies = c.pipeline([("GET", f"key:{i}") for i in some])
-                true(all(r[1] is not None and r[1].startswith(b"%d:" % i) for i, r in zip(some, replies)),
+                replies = c.pipeline([("GET", f"key:{digits(i)}") for i in some])
+                true(all(r[1] is not None and r[1].startswith(f"{digits(i)}:".encode()) for i, r in zip(some, replies)),
                      "a value is missing or another key's")
                 peak = max(peak, server.rss_bytes())
             print(f"      data {keys * 1000 >> 20} MB, maxmemory {budget >> 20} MB, RSS at most {peak >> 20} MB, "
@@ -218,7 +218,7 @@ def _():
         server.restart(kill=True)
         with server.connect(timeout=60) as c:
             equal(c.must("DBSIZE"), keys)
-            true(c.must("GET", f"key:{keys - 1}").startswith(b"%d:" % (keys - 1)), "the last key")
+            true(c.must("GET", f"key:{digits(keys - 1)}").startswith(f"{digits(keys - 1)}:".encode()), "the last key")
 
 
 @test("many connections at once are all served")
@@ -243,8 +243,7 @@ def _():
         skip("a real Redis stops for it")
     import threading
     with Server() as server, server.connect(timeout=60) as c, server.connect(timeout=60) as other:
-        for base in range(0, 300000, 5000):
-            c.pipeline([("SET", f"key:{i}", "v") for i in range(base, base + 5000)])
+        load(server, range(300000), "SET", f"key:{NUMBER}", "v")
         for base in range(0, 300000, 10000):
             c.must("SADD", "big", *[f"member-{i}" for i in range(base, base + 10000)])
         worst, stop = [0.0], []
@@ -252,7 +251,7 @@ def _():
         def ping():
             while not stop:
                 started = time.monotonic()
-                other.must("GET", "key:5")
+                other.must("GET", f"key:{digits(5)}")
                 worst[0] = max(worst[0], time.monotonic() - started)
         thread = threading.Thread(target=ping)
         thread.start()
@@ -328,7 +327,7 @@ def _():
         true(b"keyspace_hits:0\r" in text and b"keyspace_misses:0\r" in text, "both begin anew")
 
         def average():
-            line = next(l for l in c.must("INFO", "keyspace").decode().splitlines() if l.startswith("db0:"))
+            line = next(row for row in c.must("INFO", "keyspace").decode().splitlines() if row.startswith("db0:"))
             return int(line.rsplit("avg_ttl=", 1)[1].split(",")[0])
         wait_until(lambda: 900000 < average() <= 1000000, 5, "the average is that of the keys")
 

@@ -3,6 +3,7 @@ import signal
 import time
 
 from harness import dump
+from harness.data_sets import NUMBER, digits, load
 from harness.features import needs
 from harness.random_commands import Commands
 from harness.runner import equal, test, true
@@ -210,13 +211,14 @@ def _persistence(c):
 
 def _look_while_loading(server, seen, refused):
     """Adds what INFO tells of the progress, and the replies to GET."""
+    key = f"k{digits(1)}"
     deadline = time.monotonic() + 60
     while time.monotonic() < deadline:
         try:
             with Connection(server.port) as c:
                 while True:
-                    refused.add(show(c.command("GET", "k1"), 60))
-                    for words in (("MULTI",), ("PING",), ("WATCH", "k1"), ("DEBUG", "SLEEP", "0"), ("DISCARD",)):
+                    refused.add(show(c.command("GET", key), 60))
+                    for words in (("MULTI",), ("PING",), ("WATCH", key), ("DEBUG", "SLEEP", "0"), ("DISCARD",)):
                         c.command(*words)
                     fields = _persistence(c)
                     if fields["loading"] == "0":
@@ -233,10 +235,7 @@ def _():
     if subject_is_redis():
         return
     with Server(**{"wal-floor-bytes-max": "1gb", "maxmemory": "2gb"}) as server:
-        with server.connect() as c:
-            value = "x" * 200
-            for block in range(0, 200000, 1000):
-                c.pipeline([("SET", f"k{i}", value) for i in range(block, block + 1000)])
+        load(server, range(200000), "SET", f"k{NUMBER}", "x" * 200)
         seen, refused = [], set()
         for _ in range(10):                       # this process may be kept from looking while it lasts
             server.kill()
@@ -258,9 +257,7 @@ def _():
     if subject_is_redis():
         return
     with Server(**{"wal-floor-bytes-max": "1gb", "maxmemory": "2gb"}) as server:
-        with server.connect() as c:
-            for block in range(0, 100000, 1000):
-                c.pipeline([("SET", f"k{i}", "x" * 200) for i in range(block, block + 1000)])
+        load(server, range(100000), "SET", f"k{NUMBER}", "x" * 200)
         server.kill()
         for wait in (0.02, 0.05, 0.1, 0.2):
             server.spawn()

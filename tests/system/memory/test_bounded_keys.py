@@ -4,8 +4,9 @@ import os
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from harness.bounded import MB, SECONDS, Watched
+from harness.bounded import BOUND, MB, SECONDS, Watched
 from harness.cluster import Cluster, take_all_slots
+from harness.data_sets import copy_of
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, plain
 from harness.runner import equal, test, true
@@ -22,23 +23,31 @@ def string(key: str) -> tuple[Any, ...]:
     return ("SET", key, VALUE)
 
 
+def short_string(key: str) -> tuple[Any, ...]:
+    return ("SET", key, VALUE[:3400], "EX", 100_000)
+
+
 def document(key: str) -> tuple[Any, ...]:
     return ("JSON.SET", key, "$", b'{"n":1,"text":"%s"}' % VALUE)
 
 
 @contextlib.contextmanager
 def on_disk(store: Store, keys: list[str] = KEYS, **options: Any) -> Iterator[tuple[Watched, Connection]]:
-    """After the restart, not even the index of cold keys knows them."""
-    with Watched(maxmemory="16mb", **options) as server:
-        with server.client() as c:
+    """The server has just started, so not even the index of cold keys knows them."""
+    @contextlib.contextmanager
+    def filled() -> Iterator[Watched]:
+        with Watched(maxmemory="16mb", **options) as server, server.client() as c:
             if options.get("cluster"):
                 take_all_slots(c)
             for at in range(0, len(keys), 50):
                 equal([reply for reply in c.pipeline([store(key) for key in keys[at:at + 50]]) if reply[0] == "-"], [])
-        server.restart()
-        with server.client() as c:
-            c.must("DEBUG", "MACHINE-MEMORY", 64 * MB)
-            yield server, c
+            yield server
+        true(server.peak <= BOUND, f"filling and stopping have taken {server.peak // MB} MB of memory")
+
+    folder = copy_of(filled, f"{len(keys)} {store.__name__} {options}")
+    with Watched(folder=folder, maxmemory="16mb", **options) as server, server.client() as c:
+        c.must("DEBUG", "MACHINE-MEMORY", 64 * MB)
+        yield server, c
 
 
 def is_refusal(reply: tuple[str, Any]) -> bool:
@@ -63,7 +72,7 @@ def _() -> None:
 @test("MSET and DEL of very many short values on disk take bounded memory, and keep the counts exact", seconds=SECONDS)
 def _() -> None:
     keys = [f"{{k}}{i}" for i in range(24_000)]
-    with on_disk(lambda key: ("SET", key, VALUE[:3400], "EX", 100_000), keys, maxdata="1gb") as (server, c):
+    with on_disk(short_string, keys, maxdata="1gb") as (server, c):
         replace = ("MSET", *(word for key in keys[::2] + keys[-2:-1] for word in (key, key)))
         equal(plain(c.pipeline([("MULTI",), replace, ("DEL", *keys[1::2]), ("EXEC",)])[-1]), [b"OK", 12_000])
         server.check_peak("MSET and DEL")

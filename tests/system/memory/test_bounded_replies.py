@@ -1,14 +1,24 @@
 """Replies that are larger than the memory are spooled to disk and sent at the client's pace."""
+import contextlib
 import ssl
+from collections.abc import Iterator
 
 from harness.bounded import COUNT, ELEMENT_BYTES, MB, SECONDS, Watched, ask, checksum, element, elements_in, fill, numbers_in
 from harness.certificates import certificate
+from harness.data_sets import copy_of
 from harness.resp import Connection, encode
 from harness.runner import equal, test, true
 from harness.server import free_port, wait_until
 
 ALL = list(range(COUNT))
 SOME = range(8000)                                            # 32 MB: more than large buffers may take of the memory
+
+
+@contextlib.contextmanager
+def long_list() -> Iterator[Watched]:
+    with Watched() as server, server.client() as c:
+        fill(c, "list", "k", SOME)
+        yield server
 
 
 def spooled_bytes(server: Watched) -> int:
@@ -50,8 +60,7 @@ def _() -> None:
 
 @test("a client that does not read a large reply holds no lock, and gets the key as it was")
 def _() -> None:
-    with Watched() as server, server.client() as slow, server.client() as c:
-        fill(c, "list", "k", SOME)
+    with Watched(folder=copy_of(long_list)) as server, server.client() as slow, server.client() as c:
         slow.send_raw(encode(("LRANGE", "k", 0, -1)) + encode(("LLEN", "k")))
         slow.fill()
         true(spooled_bytes(server) >= len(SOME) * ELEMENT_BYTES, "the reply is not on disk")
@@ -100,8 +109,7 @@ def _() -> None:
 
 @test("the output buffer limit counts a spooled reply, and the file of a closed client is released")
 def _() -> None:
-    with Watched() as server, server.client() as c, server.client() as reader:
-        fill(c, "list", "k", SOME)
+    with Watched(folder=copy_of(long_list)) as server, server.client() as c, server.client() as reader:
         c.must("CONFIG", "SET", "client-output-buffer-limit", "normal 10mb 0 0")
         reader.send("LRANGE", "k", 0, -1)
         wait_until(lambda: server.info()["client_output_buffer_limit_disconnections"] == "1", what="the disconnection")
@@ -110,8 +118,7 @@ def _() -> None:
 
 @test("a large reply is refused when it would take the disk's reserve, and the connection goes on")
 def _() -> None:
-    with Watched() as server, server.client() as c:
-        fill(c, "list", "k", SOME)
+    with Watched(folder=copy_of(long_list)) as server, server.client() as c:
         c.must("CONFIG", "SET", "disk-free-min", 1 << 60)
         kind, text = c.command("LRANGE", "k", 0, -1)
         true(kind == "-" and b"cannot be spooled to disk" in text, f"{kind} {text[:80]!r}")

@@ -1,6 +1,7 @@
 """Commands whose data are on disk only: many reads are under way at once, and every client gets its own replies."""
 import contextlib
 
+from harness.data_sets import copy_of
 from harness.page_cache import PageCache
 from harness.resp import Connection, encode, plain
 from harness.runner import equal, skip, test, true
@@ -15,18 +16,23 @@ def value(i):
 
 
 @contextlib.contextmanager
+def filled():
+    with Server(workers="1", maxmemory="64mb") as server:
+        with server.connect() as c:
+            for i in range(KEYS):
+                c.pipeline([("SET", f"key:{i}", value(i)), ("HSET", "hash", i, value(i)), ("SADD", "set", value(i)),
+                            ("ZADD", "zset", i, value(i))])
+        yield server
+
+
+@contextlib.contextmanager
 def on_disk(**settings):
     """A server with the strings key:i and a hash with the fields i, a set and a sorted set with the members value(i), none of them in
     memory or in the page cache."""
     if subject_is_redis():
         skip("Redis has everything in memory")
     cache = PageCache()
-    with Server(env=cache.env, workers="1", maxmemory="64mb", **settings) as server:
-        with server.connect() as c:
-            for i in range(KEYS):
-                c.pipeline([("SET", f"key:{i}", value(i)), ("HSET", "hash", i, value(i)), ("SADD", "set", value(i)),
-                            ("ZADD", "zset", i, value(i))])
-        server.restart()
+    with Server(folder=copy_of(filled), env=cache.env, workers="1", maxmemory="64mb", **settings) as server:
         wait_until(cache.stays_empty, 60, "the reads of the start are over")
         yield server, cache
 

@@ -3,6 +3,7 @@ import time
 from typing import Any
 
 from harness.big_keys import check_folder, fill_commands, pour
+from harness.data_sets import NUMBER, load
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection
 from harness.runner import equal, test, true
@@ -54,8 +55,7 @@ def _() -> None:
 
 @test("cairn-check reads 100,000 empty streams of one slot")
 def _() -> None:
-    with Server() as node, node.connect() as c:
-        for first in range(0, 100000, 5000):
-            c.pipeline([("XADD", f"{{tag}}{i}", "MAXLEN", 0, "*", "f", "v") for i in range(first, first + 5000)])
+    with Server() as node:
+        load(node, range(100000), "XADD", "{tag}" + NUMBER, "MAXLEN", 0, "*", "f", "v")
         node.stop()
         equal(check_folder(node)["keys"], 100000)

@@ -4,6 +4,7 @@ import random
 from harness.bad_sector import BadSector
 from harness.big_keys import check_folder
 from harness.compacting import MB, await_end, await_shrinking, cairn, pour
+from harness.data_sets import NUMBER, load
 from harness.on_disk import MONTH, to_disk
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
@@ -54,10 +55,11 @@ def _() -> None:
 
 @test("COMPACT leaves one hint for each key of a slot with 140,000 cold keys")
 def _() -> None:
-    with cairn() as node, node.connect() as c:
-        pour(c, [("SET", f"{{tag}}{i}", "v", "EX", MONTH) for i in range(140000)])
+    with cairn() as node:
+        load(node, range(140000), "SET", "{tag}" + NUMBER, "v", "EX", MONTH)
         to_disk(node)
-        pour(c, [("PERSIST", f"{{tag}}{i}") for i in range(1000)] + [("EXPIRE", f"{{tag}}{i}", 2 * MONTH) for i in range(1000, 3000)])
+        load(node, range(1000), "PERSIST", "{tag}" + NUMBER)
+        load(node, range(1000, 3000), "EXPIRE", "{tag}" + NUMBER, 2 * MONTH)
         to_disk(node)
         compact(node)
         equal(hints_after_stop(node), 139000)

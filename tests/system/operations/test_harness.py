@@ -1,16 +1,19 @@
-"""The parts of the harness on which all other tests rely: the RESP client's loops in C, the admission of tests, and their costs."""
+"""The parts of the harness on which other tests rely: the RESP client's loops in C, the admission of tests, their costs, and data sets."""
+import contextlib
 import pathlib
 import socket
 import subprocess
 import sys
+from collections.abc import Iterator
 from typing import Any
 from unittest import mock
 
 from harness import costs, resp, runner
+from harness.data_sets import NUMBER, copy_of, digits, load
 from harness.lanes import Admission
 from harness.processors import Usage
-from harness.runner import equal, skip, test, true
-from harness.server import temporary_folder
+from harness.runner import equal, side_by_side, skip, test, true
+from harness.server import Server, must, temporary_folder
 
 REPLIES = [
     b"+OK\r\n", b"+a\rb\r\n", b"-ERR no\r\n", b":-7\r\n", b":9223372036854775807\r\n", b"$0\r\n\r\n", b"$4\r\n\r\n\0\xff\r\n", b"$-1\r\n",
@@ -76,3 +79,37 @@ def _() -> None:
             true("do not import each other" in str(refusal), str(refusal))
         else:
             true(False, f"{line} was accepted")
+
+
+@test("a data set is built once for callers that ask at the same time, each gets its own copy, and a failed build is not kept")
+def _() -> None:
+    builds, folders = [], []
+
+    @contextlib.contextmanager
+    def counter() -> Iterator[Server]:
+        with Server() as server:
+            builds.append(server)
+            must(server, "SET", "n", len(builds))
+            yield server
+        true(len(builds) > 1, "the first build fails at its very end")
+
+    with contextlib.suppress(AssertionError):
+        folders.append(copy_of(counter))
+    side_by_side(2, lambda _: folders.append(copy_of(counter)))
+    equal([len(builds), len(folders)], [2, 2])
+    for folder in folders:
+        with Server(folder=folder) as server:
+            equal(must(server, "INCR", "n"), 3)
+
+
+@test("the client in C sends a command exactly once for each number, and an error reply fails the test")
+def _() -> None:
+    with Server() as server:
+        load(server, range(7, 1257), "RPUSH", "list", NUMBER)
+        equal(must(server, "LRANGE", "list", 0, -1), [digits(i).encode() for i in range(7, 1257)])
+        try:
+            load(server, range(1), "INCR", "list")
+        except AssertionError as failure:
+            true("WRONGTYPE" in str(failure), str(failure))
+        else:
+            true(False, "the error was not reported")

@@ -9,6 +9,7 @@ import time
 from harness import http
 from harness.certificates import RSA, certificate
 from harness.cluster import Cluster
+from harness.data_sets import NUMBER, load
 from harness.library import shared_library
 from harness.netns import Network
 from harness.runner import equal, skip, test, true
@@ -126,8 +127,7 @@ def _():
         with server.connect() as c:
             c.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
             wait_until(lambda: http.get(server, "/health")[0] == 200, 60, "the cluster is up")
-            for block in range(0, 100000, 1000):
-                c.pipeline([("SET", f"k{i}", "x" * 200) for i in range(block, block + 1000)])
+        load(server, range(100000), "SET", f"k{NUMBER}", "x" * 200)
         for _ in range(10):
             server.kill()
             server.spawn()
