@@ -42,7 +42,6 @@ static size_t history_add(struct catalog *c, const char *replid)
     i = c->history_count++;
     ALLOC_GROW_BY_COUNT(c->histories, i);
     entry = xmalloc(sizeof *entry);
-    check(c->histories != NULL);
     c->histories[i] = (struct catalog_history){.parent = CATALOG_NONE, .owner = CATALOG_NONE};
     memcpy(c->histories[i].replid, replid, sizeof entry->replid);
     memcpy(entry->replid, replid, sizeof entry->replid);
