@@ -203,8 +203,9 @@ static enum err tls_cluster(void *context, struct config *c)
 {
     const struct node *n = context;
 
-    if (n->cluster && n->tls_cluster != config_bool(c, "tls-cluster"))
-        return err_set(ERR_INVALID, "a cluster node must be restarted to change this directive");
+    if (node_has_bus(n) && n->tls_cluster != config_bool(c, "tls-cluster"))
+        return err_set(ERR_INVALID, "a %s must be restarted to change this directive",
+                       n->cluster ? "cluster node" : "node of a replica group");
     return OK;
 }
 

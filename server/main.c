@@ -15,6 +15,7 @@
 #include "base/version.h"
 #include "server/allocator.h"
 #include "server/conf/config.h"
+#include "server/conf/group_directives.h"
 #include "server/conf/secret.h"
 #include "server/files.h"
 #include "server/lifecycle.h"
@@ -246,6 +247,11 @@ int main(int argc, char **argv)
         return 1;
     }
     secret_erase_arguments(argc, argv);
+    if (group_directives_settle(config) != OK) {
+        fprintf(stderr, "cairn-server: %s: %s\n", only_check ? "a start would fail" : "cannot start", err_text());
+        config_free(config);
+        return 1;
+    }
     if (only_check) {
         code = check_settings(config);
         config_free(config);

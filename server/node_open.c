@@ -45,6 +45,7 @@
 #include "server/net/loop.h"
 #include "server/net/remote.h"
 #include "server/net/tls_settings.h"
+#include "server/node/group_view.h"
 #include "server/node/node_priv.h"
 #include "server/pubsub/pubsub.h"
 #include "server/replication/repl.h"
@@ -254,6 +255,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     n->config_file = strdup(o->config_file);
     n->databases = o->databases;
     n->cluster = o->cluster;
+    n->group_board = o->group_name != NULL ? group_board_new(o->group_name) : NULL;
     n->tls_cluster = config_bool(n->config, "tls-cluster");
     n->port = o->port;
     n->tls_port = o->tls_port;
@@ -353,6 +355,7 @@ bool node_close(struct node *n, bool drain)
     slot_usage_free(n->slot_usage);
     hot_keys_free(n->hot_keys);
     registry_free(n->registry);
+    group_board_free(n->group_board);
     if (n->spools)
         spool_close();
     if (n->log_lock_fd >= 0)

@@ -42,8 +42,8 @@ static void hold_writes(struct stop *s, bool on)
 
 static void step_down(struct stop *s, bool on)
 {
-    if (node_cluster(s->node) != NULL)
-        cluster_service_step_down(node_cluster(s->node), on);
+    if (node_bus(s->node) != NULL)
+        cluster_service_step_down(node_bus(s->node), on);
 }
 
 static enum stop_phase cancel(struct stop *s)
@@ -72,7 +72,7 @@ static enum stop_phase begin(struct stop *s)
     s->deadline_ms = now_ms + timeout_ms;
     if (!is_asked(s, SHUTDOWN_FAILOVER) || node_is_replica(s->node))
         return begin_catching_up(s);
-    if (node_cluster(s->node) == NULL) {
+    if (node_bus(s->node) == NULL) {
         log_event(LOG_WARNING, "shutdown_failover_skipped reason=\"this node is not in a cluster\"");
         return begin_catching_up(s);
     }
@@ -84,7 +84,7 @@ static enum stop_phase begin(struct stop *s)
 
 static enum stop_phase hand_over(struct stop *s)
 {
-    bool possible = cluster_service_can_step_down(node_cluster(s->node)); /* waits for a change of role that is under way */
+    bool possible = cluster_service_can_step_down(node_bus(s->node)); /* waits for a change of role that is under way */
 
     if (node_is_replica(s->node)) {
         log_event(LOG_NOTICE, "shutdown_failover_done");
@@ -101,7 +101,7 @@ static enum stop_phase hand_over(struct stop *s)
 /* True when the wait is over, whether or not the replicas have everything. */
 static bool replicas_waited_for(struct stop *s)
 {
-    struct cluster_service *cluster = node_cluster(s->node);
+    struct cluster_service *cluster = node_bus(s->node);
 
     /* During a planned failover the end of the log is final, and the replicas acknowledge it within a second by themselves. */
     s->catch_up.may_ask = cluster == NULL || !cluster_service_writes_held(cluster);

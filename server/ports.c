@@ -107,8 +107,9 @@ static const char *change(struct ports *p)
     buf_free(&bind);
     if (same_port && same_bind && p->listener != NULL)
         return NULL;
-    if (node_is_cluster(p->node)) /* the bus has its address by them, and other nodes know it there */
-        return "a cluster node must be restarted to change this directive";
+    if (node_has_bus(p->node)) /* the bus has its address by them, and other nodes know it there */
+        return node_is_group(p->node) ? "a node of a replica group must be restarted to change this directive"
+                                      : "a cluster node must be restarted to change this directive";
     listener_close(p->listener);
     p->listener = NULL;
     if (listen_as_set(p) == OK)

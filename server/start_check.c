@@ -63,7 +63,7 @@ static enum err check_unix_socket(const struct options *o)
 
 /* ---- Addresses ---- */
 
-enum { SOCKETS_MAX = 3 * OPTIONS_BIND_MAX + 1 }; /* for port, tls-port and the bus on each address, and for the metrics */
+enum { SOCKETS_MAX = 7 * OPTIONS_BIND_MAX + 1 }; /* for the six client ports and the bus on each address, and for the metrics */
 
 struct listening {
     const char *directive;
@@ -142,6 +142,7 @@ static enum err check_port(struct sockets *s, const struct options *o, const cha
 
 static enum err check_ports(const struct options *o)
 {
+    static const char *const group_ports[] = {"proxy-port", "tls-proxy-port", "sentinel-port", "tls-sentinel-port"};
     const struct listening metrics = {.directive = "metrics-port", .port = http_port(o->config)};
     struct cluster_config cluster;
     struct sockets s = {0};
@@ -152,7 +153,9 @@ static enum err check_ports(const struct options *o)
     TRY(check_port(&s, o, "tls-port", o->tls_port, false));
     if (s.count == 0 && o->unix_path[0] == '\0')
         return err_set(ERR_INVALID, "nothing to listen on: set bind with port or tls-port, or set unixsocket");
-    if (o->cluster) {
+    for (size_t i = 0; i < sizeof group_ports / sizeof *group_ports; i++)
+        TRY(check_port(&s, o, group_ports[i], (int)config_int(o->config, group_ports[i]), false));
+    if (o->cluster || o->group_name != NULL) {
         options_cluster(o->config, &cluster);
         if (cluster.tls_cluster && cluster.tls_port == 0)
             return err_set(ERR_INVALID, "tls-cluster needs a tls-port, from which the bus port is derived");
@@ -188,7 +191,7 @@ static enum err check_in_data_folder(const struct options *o)
         return err_set(ERR_IO, "cannot use the data folder %s: %s", o->dir, strerror(errno));
     if (o->log_file[0] != '\0')
         TRY(check_writable("logfile", o->log_file, 0));
-    if (o->cluster)
+    if (o->cluster || o->group_name != NULL)
         TRY(check_writable("cluster-config-file", o->cluster_config_file, 1));
     if (o->unix_path[0] != '\0')
         TRY(check_unix_socket(o));

@@ -13,6 +13,7 @@
 #include "cluster/model/announce.h"
 #include "server/cmd/tables.h"
 #include "server/conf/config.h"
+#include "server/conf/group_directives.h"
 #include "server/memory_split.h"
 #include "server/run/registry.h"
 
@@ -236,6 +237,7 @@ void options_from(struct options *o, struct config *c)
     o->pid_file = text(o, "pidfile");
     o->log_file = text(o, "logfile");
     o->cluster = config_bool(c, "cluster-enabled");
+    o->group_name = group_directives_enabled(c) ? text(o, "group-name") : NULL;
     o->cluster_config_file = text(o, "cluster-config-file");
     for (size_t i = 0; i < count && o->bind_count < OPTIONS_BIND_MAX; i++)
         o->bind[o->bind_count++] = keep(o, strdup(words[i]));

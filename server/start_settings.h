@@ -39,6 +39,7 @@ struct options {
     const char *pid_file;    /* "": none unless daemonized */
     const char *log_file;
     bool cluster;
+    const char *group_name; /* NULL outside a replica group */
     const char *cluster_config_file;
     char *owned[OPTIONS_TEXTS_MAX]; /* what the texts above point to */
     size_t owned_count;

@@ -15,6 +15,7 @@ struct value {
     atomic_int_fast64_t number;
     atomic_bool set; /* by a file, the command line or CONFIG SET */
     bool is_module_argument; /* Set once: a loadmodule line has a value for it, which only a line of its own overrides */
+    bool has_other_default; /* Under change: the default in the table does not apply (group_directives.c) */
     bool differs; /* Under change: the last config_set of this option gave it another value */
     atomic_bool changed; /* after the files were read: by the command line, or while the server runs */
 };

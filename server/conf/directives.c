@@ -4,6 +4,7 @@
  * Directives that work are grouped by subject, and help.c names the first row of each group. The help text is the manual's description.
  * The numbers of enums are indexes of their words, which stand in the order in which Redis' error messages name them.
  */
+#include "server/conf/group_directives.h"
 #include "server/conf/modules.h"
 #include "server/conf/shape.h"
 
@@ -215,7 +216,9 @@ const struct option option_table[] = {
       "Seconds since its last acknowledgement for which a replica counts for `min-replicas-to-write`."),
     B("sync-replication", NULL, 0, "no",
       "Acknowledge a write only when every member of the in-sync set has it on disk. Only `CONFIG SET` on the master turns it off again."),
-    I("sync-min-copies", NULL, 0, "1", 1, 8, "The least size of the in-sync set, including the master. With fewer, the shard stops."),
+    I("sync-min-copies", NULL, 0, "1", 1, 8,
+      "The least size of the in-sync set, including the master. With fewer, the shard stops. In a replica group with three or more data "
+      "nodes, the default is 2."),
     I("sync-replica-timeout", NULL, 0, "1000", 100, 3600000,
       "Milliseconds for which a synchronous master waits for a replica before it drops that replica from the in-sync set."),
     M("lost-writes-bytes-max", NULL, 0, "1gb", 0, ANY,
@@ -244,6 +247,20 @@ const struct option option_table[] = {
       "Seconds for which a master keeps the files of an interrupted full sync, so that the replica can resume it."),
     I("repl-apply-threads", NULL, 0, "0", 0, 16,
       "The number of threads with which a replica applies its master's writes. 0 chooses by the number of cores."),
+    /* Replica group */
+    Z("group-name", OPTION_STRING, IMM, "", group_directives_shape_name,
+      "Run as a node of the replica group with this name, with synchronous replication. Sentinel clients ask for this name."),
+    Z("group-nodes", OPTION_LIST, 0, "", group_directives_shape_list,
+      "The three to seven nodes of the group, each as `HOST:PORT`. With `tls-cluster yes`, the port is the node's `tls-port`."),
+    Z("group-witnesses", OPTION_LIST, 0, "", group_directives_shape_list,
+      "The entries of `group-nodes` that take part in elections but hold no data."),
+    B("group-bootstrap", NULL, 0, "yes", "Found a new group when all listed nodes are running and none of them belongs to a group."),
+    I("proxy-port", NULL, IMM, "0", 0, 65535, "A port on which every node of a group leads clients to the master. 0 closes it."),
+    I("tls-proxy-port", NULL, IMM, "0", 0, 65535, "The proxy port for clients with TLS. It needs `tls-replication yes`. 0 closes it."),
+    I("sentinel-port", NULL, IMM, "0", 0, 65535, "A port on which a node of a group answers like Redis Sentinel. 0 closes it."),
+    I("tls-sentinel-port", NULL, IMM, "0", 0, 65535, "The Sentinel port for clients with TLS. 0 closes it."),
+    S("sentinel-password", NULL, OPTION_BYTES | SECRET, "",
+      "The password of the Sentinel port. If it is empty, that port accepts any login or none."),
     /* Cluster */
     B("cluster-enabled", NULL, IMM, "no", "Run as a cluster node."),
     S("cluster-config-file", NULL, IMM, "nodes.conf",

@@ -42,6 +42,7 @@ static const struct {
     {"workers", "Threads"},
     {"databases", "Data types and scripts"},
     {"replicaof", "Replication"},
+    {"group-name", "Replica group"},
     {"cluster-enabled", "Cluster"},
     {"archive-repository", "Log archive"},
     {"dbfilename", "RDB files and import"},

@@ -176,7 +176,7 @@ static bool needs_line(struct config *c, size_t option, bool has_include)
         return true;
     if ((has_include || c->values[option].is_module_argument) && atomic_load(&c->values[option].changed))
         return true;
-    return atomic_load(&c->values[option].set) && !config_is_default(c, option);
+    return atomic_load(&c->values[option].set) && (c->values[option].has_other_default || !config_is_default(c, option));
 }
 
 /* `lines` are those of c->lines_option. */

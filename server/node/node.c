@@ -47,6 +47,26 @@ struct config *node_config(struct node *n)
 
 struct cluster_service *node_cluster(struct node *n)
 {
+    return n->cluster ? node_bus(n) : NULL;
+}
+
+struct group_service *node_group(struct node *n)
+{
+    return atomic_load_explicit(&n->loading, memory_order_acquire) ? NULL : n->group;
+}
+
+struct proxy *node_proxy(struct node *n)
+{
+    return n->proxy;
+}
+
+struct sentinel *node_sentinel(struct node *n)
+{
+    return n->sentinel;
+}
+
+struct cluster_service *node_bus(struct node *n)
+{
     return atomic_load_explicit(&n->loading, memory_order_acquire) ? NULL : n->cluster_service;
 }
 
@@ -138,6 +158,21 @@ unsigned node_databases(const struct node *n)
 bool node_is_cluster(const struct node *n)
 {
     return n->cluster;
+}
+
+bool node_is_group(const struct node *n)
+{
+    return n->group_board != NULL;
+}
+
+bool node_has_bus(const struct node *n)
+{
+    return node_is_cluster(n) || node_is_group(n);
+}
+
+bool node_is_witness(const struct node *n)
+{
+    return atomic_load(&n->witness);
 }
 
 int node_port(const struct node *n)

@@ -28,6 +28,9 @@ struct watch;
 struct scripts;
 struct stats;
 struct cluster_service;
+struct group_service;
+struct proxy;
+struct sentinel;
 struct moves;
 struct acl;
 struct pubsub;
@@ -62,9 +65,16 @@ struct snapshots *node_snapshots(struct node *n); /* server/snapshot */
 struct integrity *node_integrity(struct node *n); /* server/integrity: damaged files, the scrub */
 struct cluster_service *node_cluster(struct node *n); /* server/cluster; NULL: cluster-enabled no, or it loads */
 struct moves *node_moves(struct node *n);             /* server/migration; NULL as node_cluster */
+struct cluster_service *node_bus(struct node *n);     /* as node_cluster, but in a replica group too */
+struct group_service *node_group(struct node *n);     /* server/group; NULL outside a group, and while it loads */
+struct proxy *node_proxy(struct node *n);             /* server/proxy; may be NULL */
+struct sentinel *node_sentinel(struct node *n);       /* server/sentinel; may be NULL */
 
 unsigned node_databases(const struct node *n);    /* logical databases; SELECT is bounded by it */
-bool node_is_cluster(const struct node *n);       /* cluster-enabled yes */
+bool node_is_cluster(const struct node *n);       /* cluster-enabled yes: the keys are sharded */
+bool node_is_group(const struct node *n);         /* group-name is set: to clients it is a standalone server */
+bool node_has_bus(const struct node *n);          /* either of them: the cluster core decides its role */
+bool node_is_witness(const struct node *n);       /* it has found itself in group-witnesses, and holds no data */
 int node_port(const struct node *n);              /* client port, TCP; 0: none */
 int node_tls_port(const struct node *n);
 const char *node_dir(const struct node *n);       /* data directory */

@@ -51,6 +51,10 @@ struct node {
     struct remotes *remotes;
     struct tls_settings *tls;
     struct cluster_service *cluster_service;
+    struct group_board *group_board; /* NULL outside a replica group */
+    struct group_service *group;
+    struct proxy *proxy;
+    struct sentinel *sentinel;
     struct moves *moves;
     struct acl *acl;
     struct pubsub *pubsub;
@@ -104,7 +108,7 @@ struct node {
 
     /* Any thread */
     atomic_int_fast64_t observe_from_us, observe_from_bytes; /* negative: never */
-    atomic_bool replica;
+    atomic_bool replica, witness;
     atomic_bool loading;                 /* recovery runs; what it makes (cluster_service, route) may not be looked at */
     _Atomic lsn_t loading_from, loading_at, loading_end;
     atomic_int_fast64_t loading_since_ms;

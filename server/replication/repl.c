@@ -169,7 +169,7 @@ static enum err history_open(struct repl *r, bool lossless)
     size_t count = config_words(node_config(r->node), "replicaof", &words);
     enum err e = OK;
 
-    has_primary = count == 2 && !node_is_cluster(r->node);
+    has_primary = count == 2 && !node_has_bus(r->node);
     if (has_primary) {
         snprintf(r->link.host, sizeof r->link.host, "%s", words[0]);
         r->link.port = atoi(words[1]);
@@ -178,7 +178,7 @@ static enum err history_open(struct repl *r, bool lossless)
     config_words_free(words, count);
     TRY(repl_copy_load(r));
     was_replica = control_get(r->control).follows;
-    if (has_primary || (was_replica && node_is_cluster(r->node)))
+    if (has_primary || (was_replica && node_has_bus(r->node)))
         return repl_role_follow(r);
     if (was_replica) {
         if ((e = repl_check_promotion(r)) != OK)

@@ -70,7 +70,7 @@ static void setting_note(struct repl *r, const char *host, int port)
     char name[REPL_HOST_MAX], text[16];
     bool none = host[0] == '\0';
 
-    if (node_is_cluster(r->node))
+    if (node_has_bus(r->node))
         return;
     snprintf(name, sizeof name, "%s", none ? "no" : host);
     snprintf(text, sizeof text, "%d", port);
@@ -126,7 +126,7 @@ enum err repl_become_replica(struct repl *r, const char *host, int port, bool *a
     pthread_mutex_lock(&r->link.lock);
     *already = node_is_replica(r->node) && r->link.port == port && strcmp(r->link.host, host) == 0;
     pthread_mutex_unlock(&r->link.lock);
-    if (!node_is_cluster(r->node) && node_is_replica(r->node) && (!*already || repl_link_state(r) != REPL_LINK_CONNECTED)) {
+    if (!node_has_bus(r->node) && node_is_replica(r->node) && (!*already || repl_link_state(r) != REPL_LINK_CONNECTED)) {
         *already = *already && !repl_verdict(r).keeps_data;
         e = repl_source_forget(r);
     }
@@ -138,7 +138,7 @@ enum err repl_become_replica(struct repl *r, const char *host, int port, bool *a
 
 static bool is_synchronous_pair(const struct repl *r)
 {
-    return !node_is_cluster(r->node) && atomic_load(&r->synchronous);
+    return !node_has_bus(r->node) && atomic_load(&r->synchronous);
 }
 
 /*
@@ -196,7 +196,7 @@ enum err repl_sync_reset(struct repl *r)
 
     if (!atomic_load(&r->synchronous))
         return err_set(ERR_INVALID, "synchronous replication is off");
-    if (node_is_cluster(r->node))
+    if (node_has_bus(r->node))
         return repl_sync_reset_record(r);
     pthread_mutex_lock(&r->role.lock);
     if ((e = check_may_lead(r)) == OK && (e = reset(r)) == OK && repl_is_failing_over(r))
@@ -362,7 +362,7 @@ enum err repl_failover(struct repl *r, struct call *c)
     struct failover_words f = {0};
     enum err e;
 
-    if (node_is_cluster(r->node))
+    if (node_has_bus(r->node))
         return reply_error(c, "ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.");
     TRY(failover_parse(c, &f));
     pthread_mutex_lock(&r->role.lock);
@@ -479,7 +479,7 @@ static enum err take_over(struct repl *r, struct call *c, struct slice replid)
     wal_history(r->wal, &h);
     if (!slice_equal(replid, slice_str(h.replid)))
         return reply_error(c, "ERR PSYNC FAILOVER replid must match my replid.");
-    if (node_is_cluster(r->node) && atomic_load(&r->synchronous))
+    if (node_has_bus(r->node) && atomic_load(&r->synchronous))
         return reply_error(c, "ERR PSYNC FAILOVER is not allowed in a synchronous shard. Use CLUSTER FAILOVER instead.");
     pthread_mutex_lock(&r->role.lock);
     if ((e = check_may_lead(r)) == OK && is_synchronous_pair(r))

@@ -121,6 +121,8 @@ enum err execute_take_ticket(struct session *s, struct reply *reply)
     case COMMIT_ADMITTED:
         break;
     case COMMIT_REFUSED_NO_TERM:
+        if (s->node->group_board != NULL)
+            return reply_error(&c, "MASTERDOWN This node is not the elected master of its group; see INFO group");
         return reply_error(&c, s->node->cluster ? "CLUSTERDOWN This master has no term of its synchronous shard"
                                                 : "NOREPLICAS This master is waiting for its in-sync copies to accept a new term");
     case COMMIT_REFUSED_STALLED:

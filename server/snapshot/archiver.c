@@ -187,7 +187,7 @@ static enum err round_run(struct archiver *a, const char *path)
     struct history h;
     enum err e;
 
-    if (node_is_cluster(a->node) && repl_data_lost(node_replication(a->node))) /* a restore would take its log for the shard's */
+    if (node_has_bus(a->node) && repl_data_lost(node_replication(a->node))) /* a restore would take its log for the shard's */
         return err_set(ERR_INVALID, "this master has lost data, and archives nothing while it waits for a replica to take over");
     TRY(find_repository(a, path));
     TRY(archiver_notice_loss(a));

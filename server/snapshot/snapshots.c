@@ -113,7 +113,7 @@ static enum err check_has_shard_data(struct node *n)
 {
     struct cluster_replication state;
 
-    if (!node_is_cluster(n))
+    if (!node_has_bus(n))
         return OK;
     if (repl_data_lost(node_replication(n)))
         return err_set(ERR_INVALID, "this master has lost data: back up when a replica has taken over");

@@ -176,8 +176,8 @@ static enum err overtaken(struct migrate *m)
 
 static bool is_failing_over(struct node *n)
 {
-    if (node_cluster(n) != NULL)
-        return cluster_service_writes_held(node_cluster(n));
+    if (node_bus(n) != NULL)
+        return cluster_service_writes_held(node_bus(n));
     return node_replication(n) != NULL && repl_is_failing_over(node_replication(n));
 }
 

@@ -37,6 +37,8 @@ static enum err replicaof(struct call *c) /* REPLICAOF host port | NO ONE */
 
     if (node_is_cluster(c->node))
         return reply_error(c, "ERR REPLICAOF not allowed in cluster mode.");
+    if (node_is_group(c->node))
+        return reply_error(c, "ERR REPLICAOF not allowed in a replica group. Use FAILOVER to choose another master.");
     if (slice_is(c->argv[1], "no") && slice_is(c->argv[2], "one")) {
         TRY(repl_become_primary(r));
         return reply_ok(c);

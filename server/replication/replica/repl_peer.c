@@ -86,7 +86,7 @@ static enum copy_history compare_history(struct repl *r, const struct repl_peer_
     wal_history(r->wal, &own);
     if (!history_branch(&own, tail, &master->history, master->tail, &branch))
         return COPY_HISTORY_UNRELATED;
-    if (node_is_cluster(r->node) && branch < tail && repl_was_restored_since(&master->history, &own))
+    if (node_has_bus(r->node) && branch < tail && repl_was_restored_since(&master->history, &own))
         return COPY_HISTORY_RESTORED;
     if (!master->has_lost_end || master->synchronous || branch >= tail) /* in a synchronous shard, the in-sync set decides */
         return COPY_HISTORY_SHARED;
@@ -133,7 +133,7 @@ static enum err ask_about_keys(struct repl_wire *w, const struct repl_peer_histo
 
 static enum err refuse(const struct repl *r, enum copy_follow why)
 {
-    const char *remedy = node_is_cluster(r->node)
+    const char *remedy = node_has_bus(r->node)
                              ? "CLUSTER FAILOVER FORCE makes it the master; replica-follow-empty-master yes discards the data"
                              : "REPLICAOF NO ONE makes it the master; REPLICAOF host port discards the data";
 
@@ -186,7 +186,7 @@ enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *ma
         .started_empty = master->started_empty,
         .is_damaged = master->damaged,
     };
-    if (node_is_cluster(r->node))
+    if (node_has_bus(r->node))
         TRY(identify(w, master, &r->replica->peer.node));
     /* Two requests are saved where their answers could not matter, as in the first sync of a replica. */
     if (r->replica->peer.history == COPY_HISTORY_UNRELATED && repl_source_may_be_master(r))

@@ -48,7 +48,7 @@ void repl_copy_close(struct repl *r)
 /* Under link.lock, or before the threads start. */
 static void name_master(const struct repl *r, char out[REPL_SOURCE_MAX])
 {
-    if (node_is_cluster(r->node))
+    if (node_has_bus(r->node))
         snprintf(out, REPL_SOURCE_MAX, "%s", r->link.primary_id);
     else
         snprintf(out, REPL_SOURCE_MAX, "%s:%u", r->link.host, (unsigned)(uint16_t)r->link.port);
@@ -113,7 +113,7 @@ static enum copy_phase phase_of(struct repl *r)
 
 static enum copy_setup setup_of(const struct repl *r)
 {
-    if (!node_is_cluster(r->node))
+    if (!node_has_bus(r->node))
         return COPY_STANDALONE;
     return atomic_load(&r->synchronous) ? COPY_SYNC_SHARD : COPY_CLUSTER;
 }
@@ -184,7 +184,7 @@ enum err repl_check_promotion(struct repl *r)
 {
     struct copy_state state;
 
-    if (node_is_cluster(r->node)) /* the core has decided, from repl_report */
+    if (node_has_bus(r->node)) /* the core has decided, from repl_report */
         return OK;
     pthread_mutex_lock(&r->link.lock);
     state = state_of(r);
@@ -270,7 +270,7 @@ void repl_source_start(struct repl *r)
         return;
     state = control_edit(r->control);
     atomic_store(&r->copy->started_empty, had_no_data || state->started_empty);
-    state->started_empty |= had_no_data && !node_is_cluster(r->node);
+    state->started_empty |= had_no_data && !node_has_bus(r->node);
     if (control_commit(r->control) != OK)
         log_event(LOG_WARNING, "cannot record that this master started without data: %s", err_text());
 }

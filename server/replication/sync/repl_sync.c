@@ -137,7 +137,7 @@ enum err repl_sync_ask(struct repl_sync *s, const struct sync_event *event)
 
 enum err repl_sync_turn_off(struct repl *r)
 {
-    if (node_is_cluster(r->node) && node_loading(r->node, NULL)) /* the record has not been read yet */
+    if (node_has_bus(r->node) && node_loading(r->node, NULL)) /* the record has not been read yet */
         return err_set(ERR_INVALID, "the server is still loading its data");
     return atomic_load(&r->synchronous) ? repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_TURN_OFF}) : OK;
 }
@@ -200,7 +200,7 @@ static enum err settings_read(void *context, struct config *c)
 {
     struct repl_sync *s = context;
     msec_t node_timeout_ms = config_int(c, "cluster-node-timeout");
-    bool cluster = node_is_cluster(s->repl->node);
+    bool cluster = node_has_bus(s->repl->node);
 
     atomic_store(&s->wanted, config_bool(c, "sync-replication"));
     atomic_store(&s->timeout_ms, config_int(c, "sync-replica-timeout"));
@@ -251,7 +251,7 @@ enum err repl_sync_open(struct repl *r)
     pthread_mutex_init(&s->lock, NULL);
     thread_cond_init(&s->changed);
     r->sync = s;
-    if (!node_is_cluster(r->node)) { /* the cluster core allows for leases from before the start by itself */
+    if (!node_has_bus(r->node)) { /* the cluster core allows for leases from before the start by itself */
         s->other_lease_end_us = commit_gate_now_us() + (int64_t)SYNC_LEASE_MAX_MS * 1000;
         TRY(repl_pair_open(r, &s->pair));
     }
