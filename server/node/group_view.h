@@ -34,6 +34,7 @@ struct group_view_node {
     uint16_t sentinel_port, tls_sentinel_port;
     bool witness;                /* it holds no data */
     bool reachable;              /* it has joined the group and is not suspected; always true for this node */
+    bool connected;              /* the bus link to it is up; likewise */
     bool member;                 /* it is in the in-sync set */
     bool serves;                 /* a reachable master that holds its term, or a reachable member that follows the master */
     uint32_t differing_settings; /* a bit for each setting in which it differs from this node (server/group/group_settings.h) */
