@@ -9,7 +9,6 @@
 #include "base/err.h"
 
 struct node;
-struct tls_context;
 struct options;
 
 /* Opens the data; nothing listens yet. node_close may be called at any time after. */
@@ -28,8 +27,5 @@ bool node_close(struct node *n, bool drain);
  * are served. */
 typedef void node_ready(void *context);
 enum err node_run(struct node *n, const struct options *o, node_ready *listening, node_ready *ready, void *context) WARN_UNUSED;
-
-/* New TLS connections use it from now on; taken. Any thread; only with a tls-port. */
-void node_tls_replace(struct node *n, struct tls_context *take_tls);
 
 #endif

@@ -228,7 +228,7 @@ static enum err tls(void *context, struct config *c)
         return err_set(ERR_INVALID, "Unable to update TLS configuration. Check server logs.");
     }
     if (has_port)
-        node_tls_replace(context, loaded);
+        tls_settings_use_for_ports(node_tls(context), loaded);
     else
         tls_context_free(loaded);
     if (of_bus)

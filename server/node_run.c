@@ -111,7 +111,6 @@ static void on_tick(uv_timer_t *timer)
         memory_watch_loading(n);
         return;
     }
-    ports_tick(m->ports);
     for (size_t i = 0; i < n->ticks && !atomic_load(&n->ticks_paused); i++)
         n->tick[i].tick(n->tick[i].context, now_ms);
 }

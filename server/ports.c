@@ -14,8 +14,8 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "server/conf/config.h"
-#include "server/lifecycle.h"
 #include "server/net/listener.h"
+#include "server/net/loop.h"
 #include "server/net/tls.h"
 #include "server/net/tls_settings.h"
 #include "server/node/node_priv.h"
@@ -28,51 +28,34 @@ struct ports {
     struct workers *workers;
     struct listener *listener; /* NULL: binding has failed */
     struct buf bind;           /* the setting that it was made for */
-    struct tls_context *tls;   /* for new connections; NULL: none */
     /* Under lock */
     pthread_mutex_t lock;
     pthread_cond_t answered;
     uv_async_t ask;
     bool asked, closed;
     const char *refusal; /* NULL: the change was made */
-    /* Under certificates_lock, which is a leaf */
-    pthread_mutex_t certificates_lock;
-    struct tls_certificate certificates[TLS_ROLES];
 };
-
-static void use_tls(struct ports *p, struct tls_context *take_tls)
-{
-    tls_context_free(p->tls); /* open connections hold their own references to what they need */
-    p->tls = take_tls;
-    pthread_mutex_lock(&p->certificates_lock);
-    for (enum tls_role role = TLS_SERVER; role < TLS_ROLES; role++)
-        p->certificates[role] = *tls_context_certificate(p->tls, role);
-    pthread_mutex_unlock(&p->certificates_lock);
-}
 
 /* INFO tls, with the fields of Valkey 9.1. A certificate that has expired shows 0 seconds. */
 static void info_tls(void *ports, struct buf *out)
 {
     static const char *const roles[TLS_ROLES] = {"server", "client", "ca"};
     struct ports *p = ports;
+    struct tls_context *tls = tls_settings_of_ports(node_tls(p->node));
 
-    pthread_mutex_lock(&p->certificates_lock);
     for (enum tls_role role = TLS_SERVER; role < TLS_ROLES; role++) {
-        const struct tls_certificate certificate = p->certificates[role];
+        const struct tls_certificate certificate = tls != NULL ? *tls_context_certificate(tls, role) : (struct tls_certificate){0};
         int64_t left_s = certificate.expires_s - node_now(p->node) / 1000;
 
         buf_append_format(out, "tls_%s_cert_serial:%s\r\n", roles[role], certificate.serial[0] != '\0' ? certificate.serial : "none");
         buf_append_format(out, "tls_%s_cert_expires_in_seconds:%lld\r\n", roles[role], (long long)(left_s > 0 ? left_s : 0));
     }
-    pthread_mutex_unlock(&p->certificates_lock);
+    tls_context_free(tls);
 }
 
-static struct tls_context *newest_tls(void *ports)
+static void adopt(void *workers, int fd, unsigned flags, void *tls)
 {
-    struct ports *p = ports;
-
-    ports_tick(p);
-    return p->tls;
+    workers_adopt(workers, fd, flags, tls);
 }
 
 static enum err listen_as_set(struct ports *p)
@@ -83,9 +66,9 @@ static enum err listen_as_set(struct ports *p)
 
     options_from(&o, p->node->config);
     options = (struct listener_options){
-        .node = p->node, .workers = p->workers, .loop = p->ask.loop, .bind = o.bind, .bind_count = o.bind_count, .port = o.port,
+        .node = p->node, .loop = p->ask.loop, .bind = o.bind, .bind_count = o.bind_count, .port = o.port,
         .tls_port = o.tls_port, .backlog = o.backlog, .unix_path = o.unix_path, .unix_group = o.unix_group,
-        .unix_permissions = o.unix_permissions, .tls = newest_tls, .tls_owner = p};
+        .unix_permissions = o.unix_permissions, .accept = adopt, .context = p->workers};
     e = listener_open(&options, &p->listener);
     if (e == OK) {
         atomic_store(&p->node->port, o.port);
@@ -149,19 +132,6 @@ static enum err setting_changed(void *ports, struct config *c)
     return refusal == NULL ? OK : err_set(ERR_INVALID, "%s", refusal);
 }
 
-void node_tls_replace(struct node *n, struct tls_context *take_tls)
-{
-    tls_context_free(atomic_exchange(&n->tls_next, take_tls)); /* one that was never taken up */
-}
-
-void ports_tick(struct ports *p)
-{
-    struct tls_context *tls = atomic_exchange(&p->node->tls_next, NULL);
-
-    if (tls != NULL)
-        use_tls(p, tls);
-}
-
 /* ---- Life ---- */
 
 struct ports *ports_new(struct node *n, struct uv_loop_s *loop)
@@ -172,7 +142,6 @@ struct ports *ports_new(struct node *n, struct uv_loop_s *loop)
     p->ask.data = p;
     p->node = n;
     pthread_mutex_init(&p->lock, NULL);
-    pthread_mutex_init(&p->certificates_lock, NULL);
     pthread_cond_init(&p->answered, NULL);
     watch_section_add(n->watch, "tls", info_tls, p);
     config_on_change(n->config, "port", CONFIG_TRY, setting_changed, p);
@@ -187,7 +156,7 @@ enum err ports_open(struct ports *p, struct workers *workers)
     p->workers = workers;
     if (node_tls_port(p->node) != 0) {
         TRY(tls_settings_load_for_port(node_tls(p->node), &tls));
-        use_tls(p, tls);
+        tls_settings_use_for_ports(node_tls(p->node), tls);
     }
     return listen_as_set(p);
 }
@@ -205,11 +174,8 @@ void ports_close(struct ports *p)
 
 void ports_free(struct ports *p)
 {
-    node_tls_replace(p->node, NULL);
-    tls_context_free(p->tls);
     buf_free(&p->bind);
     pthread_cond_destroy(&p->answered);
     pthread_mutex_destroy(&p->lock);
-    pthread_mutex_destroy(&p->certificates_lock);
     free(p);
 }

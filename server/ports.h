@@ -1,5 +1,5 @@
 /*
- * ports.h - the listener as the settings want it: at the start, and after CONFIG SET of port, bind or the certificates.
+ * ports.h - the listener as the settings want it: at the start, and after CONFIG SET of port or bind.
  *
  * All functions are the main thread's.
  */
@@ -15,7 +15,6 @@ struct workers;
 
 struct ports *ports_new(struct node *n, struct uv_loop_s *loop);
 enum err ports_open(struct ports *p, struct workers *workers) WARN_UNUSED;
-void ports_tick(struct ports *p);  /* takes up new certificates */
 void ports_close(struct ports *p); /* also if it was not opened; the loop must run once more */
 void ports_free(struct ports *p);  /* when all connections have ended */
 

@@ -29,6 +29,7 @@ struct client {
 
     atomic_int references;
     atomic_bool open;
+    _Atomic(char *) origin; /* set once: the address of the client that another node forwards on this connection */
     struct conn *conn; /* Worker only; NULL when closed */
 
     /* Written by the session's thread, read by anybody; relaxed */
@@ -64,6 +65,8 @@ struct clients {
     size_t worker_count;
     size_t conn_bytes; /* what a connection takes beside its buffers */
     atomic_size_t count, blocked, blocked_timed, monitor_count, tracking;
+    atomic_size_t proxied;   /* the clients with CLIENT_FLAG_PROXY */
+    atomic_size_t forwarded; /* connections to the proxy port that are not clients of this node */
     struct client **monitors; /* references */
     size_t monitor_capacity;
     _Atomic uint64_t unread; /* held for clients that do not read their replies: net/conn_unread.c */

@@ -67,6 +67,11 @@ struct client_limits clients_limits(struct clients *c)
     return limits;
 }
 
+uint64_t clients_admitted(struct clients *c)
+{
+    return atomic_load(&c->count) + atomic_load(&c->forwarded);
+}
+
 /* ---- Life of one ---- */
 
 struct client *client_new(struct clients *c, struct worker_shared *w, int fd, const char *address, const char *local_address,

@@ -40,6 +40,7 @@ enum client_flag {
     CLIENT_FLAG_LAST_REPLY = 1 << 16,      /* to be closed when it has its reply */
     CLIENT_FLAG_CAPA_REDIRECT = 1 << 17,
     CLIENT_FLAG_SERVED = 1 << 18,          /* it is blocked, and a reply with tracked keys is on its way to its worker */
+    CLIENT_FLAG_PROXY = 1 << 19,           /* it came through a proxy port: server/client/proxied.h */
 };
 
 /* How the wait of a blocked client ends. */
@@ -93,6 +94,9 @@ struct client_limits client_limits_default(void);
 struct clients *clients_new(const struct client_limits *limits);
 void clients_free(struct clients *c); /* no client is left */
 
+/* The connections that count towards maxclients: the clients, and those that this node forwards. */
+uint64_t clients_admitted(struct clients *c);
+
 /* Held for clients that do not read their replies. */
 uint64_t clients_unread_bytes(struct clients *c);
 
@@ -117,8 +121,8 @@ void clients_list(struct clients *c, clients_each *each, void *context);
 enum err clients_look(struct clients *c, uint64_t id, struct client_snapshot *out) WARN_UNUSED;
 
 uint64_t client_id(const struct client *c);
-const char *client_address(const struct client *c); /* constant */
-bool client_is_local(const struct client *c);       /* over loopback or a unix socket */
+const char *client_address(const struct client *c); /* valid as long as the client */
+bool client_is_local(const struct client *c);       /* over loopback or a unix socket, and not through a proxy port */
 
 /* Its last command, for CLIENT LIST. Its own thread only; one relaxed store. */
 void client_note_command(struct client *c, const struct command *command);

@@ -19,9 +19,10 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "server/client/peer.h"
-#include "server/net/loop.h"
+#include "server/conf/config.h"
 #include "server/net/net_priv.h"
 #include "server/net/tls.h"
+#include "server/net/tls_settings.h"
 #include "server/node/node_priv.h"
 
 enum {
@@ -44,6 +45,7 @@ struct listener {
     size_t count;
     uv_timer_t retry; /* runs while nothing is accepted */
     msec_t reported_ms;
+    bool paused;
     char *unix_path;
     size_t open; /* handles */
 };
@@ -58,12 +60,12 @@ static void refuse(struct listener *l, int fd, const char *text)
     atomic_fetch_add(&clients->rejected, 1);
 }
 
-bool listener_keeps_out(struct node *n, int fd)
+bool listener_is_protected(struct node *n)
 {
     struct session s;
     bool open;
 
-    if (!clients_limits(n->clients).protected_mode || peer_is_local(fd))
+    if (!clients_limits(n->clients).protected_mode)
         return false;
     session_init(&s, n, NULL);
     open = s.authenticated;
@@ -71,29 +73,42 @@ bool listener_keeps_out(struct node *n, int fd)
     return open;
 }
 
+bool listener_keeps_out(struct node *n, int fd)
+{
+    return !peer_is_local(fd) && listener_is_protected(n);
+}
+
+static void *begin_tls(struct node *n, int fd)
+{
+    struct tls_context *context = tls_settings_of_ports(n->tls);
+    void *tls = context != NULL ? tls_accept(context, fd) : NULL;
+
+    tls_context_free(context);
+    return tls;
+}
+
 static void accepted(struct socket *socket, int fd)
 {
     struct listener *l = socket->listener;
     struct node *n = l->options.node;
     struct client_limits limits = clients_limits(n->clients);
+    bool is_checked = !l->options.has_own_limits;
     void *tls = NULL;
 
-    if (atomic_load(&n->clients->count) >= limits.maxclients || (limits.files_last != 0 && (uint64_t)fd >= limits.files_last)) {
-        refuse(l, fd, "-ERR max number of clients reached\r\n");
+    if ((is_checked && clients_admitted(n->clients) >= limits.maxclients) ||
+        (limits.files_last != 0 && (uint64_t)fd >= limits.files_last)) {
+        refuse(l, fd, "-" LISTENER_FULL "\r\n");
         return;
     }
-    if ((socket->flags & CLIENT_FLAG_UNIX) == 0 && listener_keeps_out(n, fd)) {
-        refuse(l, fd, "-DENIED Redis is running in protected mode because protected mode is enabled and the default user "
-                      "has no password. Only connections from the loopback interface are accepted. Either set a "
-                      "password for the default user (requirepass), or, if the network is trusted, say 'CONFIG SET "
-                      "protected-mode no' over a loopback connection or start the server with '--protected-mode no'.\r\n");
+    if (is_checked && (socket->flags & CLIENT_FLAG_UNIX) == 0 && listener_keeps_out(n, fd)) {
+        refuse(l, fd, "-" LISTENER_DENIED "\r\n");
         return;
     }
-    if ((socket->flags & CLIENT_FLAG_TLS) != 0 && (tls = tls_accept(l->options.tls(l->options.tls_owner), fd)) == NULL) {
+    if ((socket->flags & CLIENT_FLAG_TLS) != 0 && (tls = begin_tls(n, fd)) == NULL) {
         close(fd);
         return;
     }
-    workers_adopt(l->options.workers, fd, socket->flags, tls);
+    l->options.accept(l->options.context, fd, socket->flags, tls);
 }
 
 static void on_ready(uv_poll_t *poll, int status, int events);
@@ -106,15 +121,21 @@ static void on_retry(uv_timer_t *timer)
         uv_poll_start(&l->sockets[i].poll, UV_READABLE, on_ready);
 }
 
-/* The connection stays in the backlog and would wake us again at once: look away for a while. */
-static void accept_failed(struct listener *l, int error)
+static bool may_report(struct listener *l)
 {
     msec_t now_ms = clock_steady_ms();
 
-    if (now_ms - l->reported_ms >= ACCEPT_REPORT_MS) {
-        l->reported_ms = now_ms;
+    if (now_ms - l->reported_ms < ACCEPT_REPORT_MS)
+        return false;
+    l->reported_ms = now_ms;
+    return true;
+}
+
+/* The connection stays in the backlog and would wake us again at once: look away for a while. */
+static void accept_failed(struct listener *l, int error)
+{
+    if (may_report(l))
         log_event(LOG_WARNING, "accept failed: error=\"%s\" retry_ms=%d", strerror(error), ACCEPT_PAUSE_MS);
-    }
     for (size_t i = 0; i < l->count; i++)
         uv_poll_stop(&l->sockets[i].poll);
     uv_timer_start(&l->retry, on_retry, ACCEPT_PAUSE_MS, 0);
@@ -127,7 +148,7 @@ static void on_ready(uv_poll_t *poll, int status, int events)
     (void)events;
     if (status < 0)
         return;
-    for (int i = 0; i < ACCEPTS_PER_EVENT; i++) {
+    for (int i = 0; i < ACCEPTS_PER_EVENT && !socket->listener->paused; i++) {
         int fd = accept4(socket->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
         if (fd < 0) {
@@ -155,7 +176,8 @@ static enum err add_socket(struct listener *l, int fd, unsigned flags)
     socket->fd = fd;
     socket->flags = flags;
     socket->poll.data = socket;
-    uv_poll_start(&socket->poll, UV_READABLE, on_ready);
+    if (!l->paused)
+        uv_poll_start(&socket->poll, UV_READABLE, on_ready);
     return OK;
 }
 
@@ -168,7 +190,7 @@ static enum err listen_on(struct listener *l, const struct addrinfo *a, const ch
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (a->ai_family == AF_INET6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
-    if (bind(fd, a->ai_addr, a->ai_addrlen) != 0 || listen(fd, l->options.backlog) != 0) {
+    if (bind(fd, a->ai_addr, a->ai_addrlen) != 0 || (!l->paused && listen(fd, l->options.backlog) != 0)) {
         enum err e = err_set(ERR_IO, "cannot listen on %s port %d: %s", name, port, strerror(errno));
 
         close(fd);
@@ -263,6 +285,7 @@ enum err listener_open(const struct listener_options *options, struct listener *
     enum err e = OK;
 
     l->options = *options;
+    l->paused = options->paused;
     uv_timer_init(options->loop, &l->retry);
     l->retry.data = l;
     l->open = 1;
@@ -285,6 +308,56 @@ enum err listener_open(const struct listener_options *options, struct listener *
     l->options.unix_path = NULL;
     *out = l;
     return OK;
+}
+
+enum err listener_open_extra(const struct listener_options *options, struct listener **out)
+{
+    struct listener_options all = *options;
+    char **words;
+    enum err e;
+
+    all.bind_count = config_words(options->node->config, "bind", &words);
+    all.bind = (const char *const *)words;
+    all.backlog = (int)config_int(options->node->config, "tcp-backlog");
+    e = listener_open(&all, out);
+    config_words_free(words, all.bind_count);
+    return e;
+}
+
+/* On Linux, a listening socket that is shut down resets its backlog, keeps its address, and can listen again. */
+static void pause_sockets(struct listener *l)
+{
+    l->paused = true;
+    uv_timer_stop(&l->retry);
+    for (size_t i = 0; i < l->count; i++) {
+        uv_poll_stop(&l->sockets[i].poll);
+        (void)shutdown(l->sockets[i].fd, SHUT_RD);
+    }
+}
+
+static void resume_sockets(struct listener *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        int port = (l->sockets[i].flags & CLIENT_FLAG_TLS) != 0 ? l->options.tls_port : l->options.port;
+
+        if (listen(l->sockets[i].fd, l->options.backlog) == 0)
+            continue;
+        if (may_report(l))
+            log_event(LOG_WARNING, "listening failed: error=\"cannot listen on port %d: %s\"", port, strerror(errno));
+        pause_sockets(l);
+        return;
+    }
+    l->paused = false;
+    on_retry(&l->retry);
+}
+
+bool listener_set_listening(struct listener *l, bool on)
+{
+    if (on && l->paused)
+        resume_sockets(l);
+    else if (!on && !l->paused)
+        pause_sockets(l);
+    return !l->paused;
 }
 
 static void handle_closed(struct listener *l)

@@ -451,7 +451,7 @@ enum err workers_connect(struct workers *all, int *out)
     struct clients *clients = all->node->clients;
     int pair[2];
 
-    if (atomic_load(&clients->count) >= clients_limits(clients).maxclients)
+    if (clients_admitted(clients) >= clients_limits(clients).maxclients)
         return err_set(ERR_IO, "max number of clients reached");
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
         return err_set(ERR_IO, "cannot create a socket pair: %s", strerror(errno));

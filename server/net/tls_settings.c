@@ -21,6 +21,7 @@ struct tls_settings {
     pthread_mutex_t lock;     /* a leaf */
     struct tls_context *last; /* NULL: none */
     bool has_warned;          /* since `last` was made */
+    struct tls_context *of_ports;
 };
 
 struct tls_settings *tls_settings_new(struct config *c)
@@ -37,6 +38,7 @@ void tls_settings_free(struct tls_settings *s)
     if (s == NULL)
         return;
     tls_context_free(s->last);
+    tls_context_free(s->of_ports);
     pthread_mutex_destroy(&s->lock);
     free(s);
 }
@@ -166,6 +168,24 @@ enum err tls_settings_load_or_last(struct tls_settings *s, struct tls_context **
     if (warns)
         log_event(LOG_WARNING, "tls_files_unusable error=\"%s\": connecting with the certificates that were loaded before", err_text());
     return OK;
+}
+
+void tls_settings_use_for_ports(struct tls_settings *s, struct tls_context *take_context)
+{
+    pthread_mutex_lock(&s->lock);
+    tls_context_free(s->of_ports); /* open connections hold their own references to what they need */
+    s->of_ports = take_context;
+    pthread_mutex_unlock(&s->lock);
+}
+
+struct tls_context *tls_settings_of_ports(struct tls_settings *s)
+{
+    struct tls_context *context;
+
+    pthread_mutex_lock(&s->lock);
+    context = s->of_ports != NULL ? tls_context_share(s->of_ports) : NULL;
+    pthread_mutex_unlock(&s->lock);
+    return context;
 }
 
 bool tls_settings_were_loaded(struct tls_settings *s)

@@ -30,6 +30,12 @@ enum err tls_settings_load_for_port(struct tls_settings *s, struct tls_context *
 /* The same for one outgoing connection. While the files cannot be used, as in the middle of a renewal, it gives the last good context. */
 enum err tls_settings_load_or_last(struct tls_settings *s, struct tls_context **out) WARN_UNUSED;
 
+/* Makes this the context of new connections to all TLS ports for clients. */
+void tls_settings_use_for_ports(struct tls_settings *s, struct tls_context *take_context);
+
+/* That context, which the caller frees, or NULL without a tls-port. It reads no file. */
+struct tls_context *tls_settings_of_ports(struct tls_settings *s);
+
 /* Whether a load has ever succeeded. */
 bool tls_settings_were_loaded(struct tls_settings *s);
 

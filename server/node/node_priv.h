@@ -12,7 +12,6 @@
 #include "server/node/node.h"
 
 struct waiting;
-struct tls_context;
 struct scripts;
 struct uv_async_s;
 
@@ -114,7 +113,6 @@ struct node {
     atomic_int_fast64_t loading_since_ms;
     atomic_uint shutdown;                /* 0: running; else enum shutdown_how and the flags of node.c */
     struct uv_async_s *wake;             /* of the main loop; NULL before it runs */
-    _Atomic(struct tls_context *) tls_next; /* for the listener to take up; NULL: none */
 };
 
 #endif
