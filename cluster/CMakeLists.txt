@@ -4,6 +4,7 @@ room(cluster
         model/announce.c
         model/codec.c
         model/core.c
+        model/health.c
         model/ledger.c
         model/node.c
         model/ranges.c
@@ -16,10 +17,13 @@ room(cluster
         bus/message.c
         bus/pace.c
         failover/ballot.c
+        failover/diagnosis.c
         failover/election.c
         failover/failure.c
         failover/manual.c
         failover/migration.c
+        failover/port_check.c
+        failover/resign.c
         failover/role.c
         failover/state.c
         failover/stepdown.c

@@ -14,8 +14,11 @@
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
 #include "cluster/failover/ballot.h"
+#include "cluster/failover/diagnosis.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/manual.h"
+#include "cluster/failover/port_check.h"
+#include "cluster/failover/resign.h"
 #include "cluster/failover/state.h"
 #include "cluster/failover/stepdown.h"
 #include "cluster/model/action.h"
@@ -208,7 +211,7 @@ bool cluster_must_catch_up(const struct cluster *c)
 
     if (master == NULL || !c->repl_link_up)
         return false;
-    if (c->failover->manual.end != 0)
+    if (c->failover->manual.end != 0 || c->failover->succession.offers)
         return true;
     /* It begins before the master counts as failed, so that the last writes are applied by the time of the election. */
     is_suspect = node_is_silent(c, master) && c->now - master->ping_sent < SUSPECT_TIMEOUTS * c->config.node_timeout_ms;
@@ -258,6 +261,7 @@ static void start(struct cluster *c)
         if (node_is(n, NODE_FAIL))
             n->fail_time = c->now;
     }
+    c->failover->diagnosis.started = c->failover->diagnosis.changed = c->now;
     ballot_start(c);
     sync_start(c);
     if (node_is_master(c->myself)) {
@@ -310,6 +314,7 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
     const struct node *master = c->myself->master;
     bool doubtful;
 
+    diagnosis_on_replication(c, r);
     term_on_replication(c, r);
     if ((r->master == NULL) != node_is_master(c->myself) ||
         (r->master != NULL && (master == NULL || strcmp(master->id, r->master) != 0)))
@@ -343,16 +348,19 @@ static void handle(struct cluster *c, const struct cluster_event *event)
         cron_tick(c);
         break;
     case CLUSTER_EVENT_LINK_UP:
+        port_check_on_link(c, event->link, true);
         link_on_up(c, event->link);
         c->sync->send_due = true;
         break;
     case CLUSTER_EVENT_LINK_FAILED:
+        port_check_on_link(c, event->link, false);
         link_on_failed(c, event->link);
         break;
     case CLUSTER_EVENT_LINK_ACCEPTED:
         link_on_accepted(c, event->link, event->local_ip, event->peer_ip);
         break;
     case CLUSTER_EVENT_LINK_DOWN:
+        port_check_on_link(c, event->link, false);
         link_on_down(c, event->link, event->overflow);
         break;
     case CLUSTER_EVENT_MESSAGE:
@@ -467,6 +475,7 @@ static void finish(struct cluster *c, bool lazy)
     say_promotion(c);
     sync_driver_say(c);
     round_send(c);
+    diagnosis_send_notes(c);
     if (c->tell_replicas)
         message_pong_replicas(c, c->myself);
     if (c->tell_masters && node_is_voter(c->myself))
@@ -487,7 +496,9 @@ static void finish(struct cluster *c, bool lazy)
     say_lost(c);
     if (c->unpause_due)
         action_add(c, CLUSTER_PAUSE)->until_ms = 0;
-    c->map_due = c->unpause_due = c->left_due = false;
+    if (c->unfence_due)
+        action_add(c, CLUSTER_FENCE)->ok = true;
+    c->map_due = c->unfence_due = c->unpause_due = c->left_due = false;
 }
 
 struct cluster_actions cluster_step(struct cluster *c, const struct cluster_event *event, msec_t now)
@@ -502,6 +513,7 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
     if (!voter && node_is_voter(c->myself) &&
         (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM))
         state_begin_lease(c);
+    resign_run(c);
     election_run(c);
     sync_run(c);
     if (c->promote_due && event->type != CLUSTER_EVENT_START)

@@ -264,7 +264,7 @@ static void failover(struct cluster *c, struct words w)
         command_error(c, "Master is down or failed, please use CLUSTER FAILOVER FORCE");
     else if (!c->repl_whole && !((c->repl_unconfirmed || sync_is_active(c)) && (force || takeover)))
         command_error(c, "The data of this replica is not complete, it cannot become a master");
-    else if (c->failover->stepdown.damaged && !force && !takeover)
+    else if (cluster_is_damaged(c) && !force && !takeover)
         command_error(c, "The data of this replica is damaged. If it is the last copy, use CLUSTER FAILOVER FORCE");
     else if (sync_is_active(c) && round_is_hopeless(c, &c->sync->own->record))
         command_error(c, "A majority of the shard's witnesses is unreachable. If they are gone for good, use SYNCSET RESET");

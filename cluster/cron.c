@@ -6,9 +6,11 @@
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
 #include "cluster/bus/pace.h"
+#include "cluster/failover/diagnosis.h"
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
 #include "cluster/failover/migration.h"
+#include "cluster/failover/resign.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
@@ -87,6 +89,7 @@ void cron_tick(struct cluster *c)
     c->ticks++;
     notice_standstill(c);
     c->persist_sync |= c->persist_owed;
+    diagnosis_tick(c);
     c->pong_all |= c->pong_ticks > 0;
     c->pong_ticks -= c->pong_ticks > 0;
     for (size_t i = c->node_count; i-- > 1;) /* backwards: a removal moves the last node into the gap */
@@ -100,6 +103,7 @@ void cron_tick(struct cluster *c)
     handshake_watch_master(c);
     handshake_follow_address(c);
     claim_tick(c);
+    resign_tick(c);
     manual_tick(c);
     migration_tick(c);
     update_follow_grand(c);

@@ -11,6 +11,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/bus/pace.h"
 #include "cluster/failover/ballot.h"
+#include "cluster/failover/diagnosis.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
@@ -219,6 +220,7 @@ static void receive_ping(struct cluster *c, struct incoming *in)
         if (!was_voter && node_is_voter(in->sender))
             pace_on_new_voter(c, in->sender);
     }
+    diagnosis_on_note(c, in->sender, &in->ext.health);
     epoch_resolve_collision(c, in->sender);
     gossip_read(c, in->sender, &in->h, in->bytes);
     /* After a restart Cairn sends no extensions until it has heard this node. Its name must outlive that: it may be needed to find it. */

@@ -125,6 +125,7 @@ static struct report_node describe(const struct cluster *c, const struct node *n
         .myself = n == c->myself,
         .replica = !node_is_master(n),
         .failed = node_is(n, NODE_FAIL),
+        .health = node_sickness(n),
         .offset = n == c->myself ? cluster_my_offset(c) : n->repl_offset,
     };
 }

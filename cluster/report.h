@@ -38,6 +38,7 @@ struct report_node {
     bool myself;
     bool replica;
     bool failed;     /* FAIL flag */
+    unsigned health; /* bits of enum health_cause */
     uint64_t offset; /* replication offset; for myself the last CLUSTER_EVENT_REPLICATION */
 };
 

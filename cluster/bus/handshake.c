@@ -21,6 +21,7 @@
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
+#include "cluster/failover/port_check.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/inherit.h"
@@ -266,6 +267,7 @@ void handshake_probe_master(struct cluster *c, uint64_t probe)
 
 void handshake_remove_node(struct cluster *c, struct node *n)
 {
+    port_check_forget(c, n);
     inherit_forget_node(c, n);
     ballot_forget(c, n);
     for (size_t i = 0; i < c->node_count; i++)

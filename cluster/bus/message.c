@@ -10,6 +10,7 @@
 
 #include "cluster/bus/gossip.h"
 #include "cluster/bus/handshake.h"
+#include "cluster/failover/diagnosis.h"
 #include "cluster/failover/manual.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
@@ -40,7 +41,7 @@ static void begin(struct cluster *c, struct buf *b, enum codec_type type, unsign
         .state = c->ok ? 0 : 1,
         .mflags = (uint8_t)(mflags | (manual_is_paused(c) ? CODEC_MFLAG_PAUSED : 0)),
         .features = cluster_features(c),
-        .current_epoch = c->current_epoch,
+        .current_epoch = cluster_epoch_to_send(c),
         .config_epoch = owner->config_epoch,
         .offset = cluster_my_offset(c),
         .slots = slots != NULL ? slots : owner->slots,
@@ -97,6 +98,12 @@ static unsigned write_extensions(struct cluster *c, const struct link *l, struct
     }
     if (me->nodename[0] != '\0') {
         codec_write_extension_text(b, CODEC_EXT_NODENAME, me->nodename);
+        count++;
+    }
+    if (l->node != NULL && node_share(c, l->node, CODEC_FEATURE_HEALTH)) {
+        const struct health_note note = diagnosis_note_for(c, l->node);
+
+        codec_write_extension_health(b, &note);
         count++;
     }
     if (open != NULL) {

@@ -26,6 +26,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/manual.h"
+#include "cluster/failover/resign.h"
 #include "cluster/failover/role.h"
 #include "cluster/failover/turn.h"
 #include "cluster/model/action.h"
@@ -62,7 +63,20 @@ static bool is_competitor(const struct cluster *c, const struct node *n)
     return is_sibling(c, n) && !node_is(n, NODE_NOFAILOVER) && sync_is_electable(c, n);
 }
 
-/* Replicas of the same master whose data is newer (docs/internals/cluster.md, V5). */
+/*
+ * Positive if n is the better candidate, and negative if this node is. Health comes first, except that an asynchronous replica which is
+ * merely impaired goes ahead with newer data: as a master it can pass that data on in a planned failover.
+ */
+static int compare(const struct cluster *c, const struct node *n)
+{
+    enum health_grade mine = health_grade_of(node_sickness(c->myself)), theirs = health_grade_of(node_sickness(n));
+    int by_health = (int)mine - (int)theirs, by_data = (n->repl_offset > cluster_my_offset(c)) - (n->repl_offset < cluster_my_offset(c));
+    bool health_first = sync_is_active(c) || mine == HEALTH_GRADE_UNABLE || theirs == HEALTH_GRADE_UNABLE;
+
+    return by_health != 0 && (health_first || by_data == 0) ? by_health : by_data;
+}
+
+/* Replicas of the same master that are better candidates (docs/internals/cluster.md, V5). */
 static unsigned rank(const struct cluster *c)
 {
     unsigned better = 0;
@@ -70,7 +84,7 @@ static unsigned rank(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        better += is_competitor(c, n) && n->repl_offset > cluster_my_offset(c);
+        better += is_competitor(c, n) && compare(c, n) > 0;
     }
     return better;
 }
@@ -83,8 +97,7 @@ static bool known_best(const struct cluster *c)
 
         if (!is_competitor(c, n) || node_is(n, NODE_PFAIL | NODE_FAIL))
             continue;
-        if (!n->master_failed || n->repl_offset > cluster_my_offset(c) ||
-            (n->repl_offset == cluster_my_offset(c) && memcmp(n->id, c->myself->id, CLUSTER_ID_SIZE) < 0))
+        if (!n->master_failed || compare(c, n) > 0 || (compare(c, n) == 0 && memcmp(n->id, c->myself->id, CLUSTER_ID_SIZE) < 0))
             return false;
     }
     return true;
@@ -99,6 +112,13 @@ static bool data_too_old(const struct cluster *c)
     if (age > timeout)
         age -= timeout;
     return age > c->config.repl_ping_period_ms + timeout * c->config.replica_validity_factor;
+}
+
+bool election_is_eligible(const struct cluster *c)
+{
+    if (sync_is_active(c))
+        return sync_role_may_take_over(c);
+    return c->repl_whole && !c->config.replica_no_failover && !cluster_is_damaged(c) && !data_too_old(c);
 }
 
 /* The voters are asked to vote although the master is up. */
@@ -130,8 +150,8 @@ static bool may_stand(const struct cluster *c)
     if (!c->repl_whole && !(c->repl_unconfirmed && c->failover->manual.may_start) && (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) == 0)
         return false;
     if (c->failover->manual.may_start)
-        return true;
-    return node_is(master, NODE_FAIL) && !c->config.replica_no_failover && !c->failover->stepdown.damaged && !data_too_old(c);
+        return !c->failover->manual.resigned || c->now <= c->failover->manual.end;
+    return node_is(master, NODE_FAIL) && !c->config.replica_no_failover && !cluster_is_damaged(c) && !data_too_old(c);
 }
 
 msec_t election_wait_ms(const struct cluster *c)
@@ -350,6 +370,7 @@ static void take_over(struct cluster *c)
     check(old != NULL);
     check(c->repl_whole || c->repl_unconfirmed || sync_is_active(c) || (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) != 0);
     c->failover->failovers++;
+    resign_on_takeover(c);
     manual_reset(c);
     arrival_found(c);
     role_promote(c);

@@ -18,6 +18,9 @@ void election_on_ack(struct cluster *c, struct node *voter, const struct codec_h
 /* Plans, begins or goes on with my own election if there is a reason for one. Cheap; after every event. */
 void election_run(struct cluster *c);
 
+/* Whether this replica's data and settings let it replace its master without an operator. */
+bool election_is_eligible(const struct cluster *c);
+
 /* How long the votes of an election are waited for. */
 msec_t election_wait_ms(const struct cluster *c);
 

@@ -55,6 +55,7 @@ struct manual {
     uint64_t target; /* the master's offset at the pause */
     bool may_start;
     bool takeover; /* in a synchronous shard: it needs the term, but no votes */
+    bool resigned; /* the sick master has fenced itself (resign.h) */
 };
 
 /* This node's reasons not to be a master. See stepdown.h. */
@@ -62,10 +63,52 @@ struct stepdown {
     uint64_t copy_id;       /* as nodes.conf has it; 0: none */
     uint64_t found_copy_id; /* of the data in place */
     bool found_other_copy;
-    bool lost, damaged, leaving;
+    bool lost, leaving;
     msec_t ask_at;    /* the next request to a replica */
     unsigned asked;   /* requests so far */
     msec_t all_up_at; /* lost: since when every replica answers; 0: not all do */
+};
+
+/* The evidence for this node's health. The judgement is node_sickness(c->myself). See diagnosis.c. */
+struct diagnosis {
+    unsigned reported;       /* the driver's causes */
+    msec_t proven_at;        /* when the driver's newest proof began; 0: there is none */
+    msec_t started, changed; /* the start of this process, and the last change of the judgement or that start */
+    msec_t unanswered_since; /* since when a majority is heard but does not answer; 0: that is not so */
+    bool seen_crashing;      /* by a node of this shard */
+    bool notes_due;
+};
+
+/* See port_check.c. A request is named by its time. */
+struct port_check {
+    msec_t asked, asked_all; /* the last request, and the last one that went to all observers */
+    msec_t open_at;          /* the newest request that found the port open */
+    msec_t failing_since;    /* the first one after it that failed; 0: none has */
+    msec_t met;              /* when a new process of a peer was last heard */
+    unsigned turn;
+    unsigned dials; /* this node's checks of other nodes that are under way */
+};
+
+/* A sick master's attempt to hand over. See resign.c. */
+struct resignation {
+    char successor[CLUSTER_ID_SIZE + 1];
+    msec_t first_offer;  /* since when it could have chosen a successor; 0: it cannot */
+    msec_t force_at;     /* when the wait for a planned failover ends; 0: no attempt is under way */
+    msec_t accepted;     /* the successor's offer, on that node's clock */
+    msec_t fenced_until; /* 0: it is not fenced */
+    unsigned failures;
+    uint64_t first_offset, last_offset; /* of its stream, at the first sign of the fault and at the last tick */
+    unsigned busy_ticks;                /* in how many ticks the stream has grown since that sign */
+};
+
+/* The replica's side of it. */
+struct succession {
+    const struct node *master; /* may be followed only while it equals myself->master */
+    msec_t since;              /* when it learned that this master is sick; 0: the master is not */
+    unsigned causes;
+    bool offers, has_offered;
+    uint64_t offset; /* after the acceptance: how far it has got, */
+    msec_t advanced; /* and since when */
 };
 
 struct failover_state {
@@ -81,15 +124,28 @@ struct failover_state {
     bool changed_shard; /* this replica has come from another shard, and has no copy of its new one yet */
     uint64_t failovers; /* that this node has won */
 
+    struct diagnosis diagnosis;
+    struct port_check port_check;
+    struct resignation resignation;
+    struct succession succession;
+    msec_t penalty_ms; /* of this node's shard: see struct health_note */
+    unsigned penalty_causes;
+    uint64_t takeovers; /* the failovers that replaced a sick master */
+
     msec_t ok_from;       /* a master that was started again is not ok before; 0: not computed yet */
     msec_t minority_time; /* when this node last saw itself in a minority */
     msec_t new_until;     /* nobody can have replaced this node before: state.c */
 };
 
+static inline bool cluster_is_damaged(const struct cluster *c)
+{
+    return (node_sickness(c->myself) & HEALTH_DAMAGED) != 0;
+}
+
 /* The offset that peers are told: a replica whose data is not whole, or is damaged, has none. */
 static inline uint64_t cluster_my_offset(const struct cluster *c)
 {
-    return c->myself->master == NULL || (c->repl_whole && !c->failover->stepdown.damaged) ? c->repl_offset : 0;
+    return c->myself->master == NULL || (c->repl_whole && !cluster_is_damaged(c)) ? c->repl_offset : 0;
 }
 
 #endif

@@ -54,6 +54,22 @@ void manual_begin(struct cluster *c, enum manual_kind kind)
     message_send_ping(c, c->myself->master->out, CODEC_PING);
 }
 
+void manual_succeed(struct cluster *c, msec_t until)
+{
+    struct manual *m = &c->failover->manual;
+
+    if (!m->resigned) {
+        action_log(c, LOG_WARNING, "The unhealthy master has resigned. Taking over.");
+        if (!election_is_won(c))
+            election_cancel(c);
+    }
+    *m = (struct manual){.end = until, .may_start = true, .takeover = sync_is_active(c), .resigned = true};
+    if (sync_is_active(c))
+        m->end += MANUAL_FAILOVER_MS; /* the term protects the data, whatever the master does */
+    else if (node_voters(c) <= node_quorum(c))
+        election_conclude(c, true); /* there is no quorum without the master's vote, which would need its disk */
+}
+
 void manual_on_start(struct cluster *c, struct node *replica)
 {
     if (!c->replication || replica->master != c->myself || !node_is_master(c->myself))

@@ -15,6 +15,9 @@ enum manual_kind {
 /* On a replica with a known master and whole data. */
 void manual_begin(struct cluster *c, enum manual_kind kind);
 
+/* This replica's sick master has resigned in its favor, and serves nothing before `until`. A repeated call extends the time. */
+void manual_succeed(struct cluster *c, msec_t until);
+
 /* MFSTART from one of this master's replicas. */
 void manual_on_start(struct cluster *c, struct node *replica);
 

@@ -1,5 +1,5 @@
 /*
- * standing.h - the driver's questions about this node's standing as a master. state.c and stepdown.c answer them.
+ * standing.h - the driver's questions about this node's standing as a master. state.c, stepdown.c and diagnosis.c answer them.
  */
 #ifndef CAIRN_CLUSTER_FAILOVER_STANDING_H
 #define CAIRN_CLUSTER_FAILOVER_STANDING_H
@@ -24,5 +24,15 @@ bool cluster_found_other_copy(const struct cluster *c);
 
 /* Whether this master reaches a replica that may be elected, and enough masters to elect it. */
 bool cluster_can_step_down(const struct cluster *c);
+
+struct cluster_health {
+    unsigned causes;     /* bits of enum health_cause: the driver's and the core's */
+    bool fenced;         /* see CLUSTER_FENCE */
+    bool proof_wanted;   /* this replica's master is sick, so the driver should test this node now, and again and again */
+    msec_t hold_down_ms; /* how much longer this replica leaves its sick master in place, because of earlier handovers */
+    uint64_t takeovers;  /* how often this node has replaced a sick master since its start */
+};
+
+struct cluster_health cluster_health(const struct cluster *c);
 
 #endif

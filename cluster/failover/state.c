@@ -7,6 +7,7 @@
 #include "cluster/failover/state.h"
 
 #include "cluster/failover/ballot.h"
+#include "cluster/failover/resign.h"
 #include "cluster/failover/standing.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
@@ -65,6 +66,8 @@ msec_t cluster_writes_until(const struct cluster *c)
 {
     msec_t low = c->now - c->config.node_timeout_ms, high = c->now + 1;
 
+    if (resign_is_fenced(c))
+        return low;
     if (!node_is_voter(c->myself) || node_quorum(c) == 1 || (c->planted_bugs & CLUSTER_BUG_NO_LEASE) != 0)
         return INT64_MAX;
     while (high - low > 1) { /* a majority heard it at low or later (or low is too long ago), none at high */
@@ -108,13 +111,15 @@ bool state_is_heard(const struct cluster *c)
 
 bool cluster_is_unheard(const struct cluster *c)
 {
+    if (resign_is_fenced(c))
+        return true;
     return !c->ok && (c->failover->ok_from == 0 || c->now < c->failover->ok_from || !state_is_heard(c) || cluster_data_lost(c));
 }
 
 bool state_update(struct cluster *c)
 {
     bool minority = in_minority(c), new = is_new(c), master = node_is_master(c->myself);
-    bool ok = !minority && !cluster_data_lost(c) && (!c->config.require_full_coverage || covered(c));
+    bool ok = !minority && !cluster_data_lost(c) && !resign_is_fenced(c) && (!c->config.require_full_coverage || covered(c));
 
     if (c->failover->ok_from == 0)
         c->failover->ok_from = c->now + (new ? 0 : STARTUP_DELAY_MS);

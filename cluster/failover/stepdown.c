@@ -10,7 +10,9 @@
 #include "cluster/failover/stepdown.h"
 
 #include "cluster/bus/message.h"
+#include "cluster/failover/diagnosis.h"
 #include "cluster/failover/manual.h"
+#include "cluster/failover/resign.h"
 #include "cluster/failover/standing.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
@@ -35,13 +37,22 @@ static bool is_up(const struct node *n)
 }
 
 /* A replica that is incomplete or damaged reports offset 0. */
-static bool is_candidate(const struct cluster *c, const struct node *n)
+static bool has_copy(const struct cluster *c, const struct node *n)
 {
-    return is_my_replica(c, n) && is_up(n) && !node_is(n, NODE_NOFAILOVER) && n->repl_offset > 0 && sync_is_electable(c, n);
+    bool is_complete = n->repl_offset > 0 || (sync_is_active(c) && c->repl_offset == 0); /* nothing has been written yet */
+
+    return is_my_replica(c, n) && is_up(n) && !node_is(n, NODE_NOFAILOVER) && is_complete && sync_is_electable(c, n);
 }
 
+bool stepdown_is_successor(const struct cluster *c, const struct node *n)
+{
+    return has_copy(c, n) && diagnosis_of(c, n) == 0;
+}
+
+typedef bool candidate_test(const struct cluster *c, const struct node *n);
+
 /* The candidate with the newest data; NULL if there is none. */
-static struct node *best_candidate(const struct cluster *c)
+static struct node *best_candidate(const struct cluster *c, candidate_test *is_candidate)
 {
     struct node *best = NULL;
 
@@ -51,15 +62,17 @@ static struct node *best_candidate(const struct cluster *c)
     return best;
 }
 
-/* The best one first, then all in turn: a Redis or an older version does not react. */
+/* The best one first, then all in turn: a Redis or an older version does not react. Only a master that stops asks sick ones. */
 static struct node *next_candidate(const struct cluster *c)
 {
+    bool takes_any = c->failover->stepdown.leaving && best_candidate(c, stepdown_is_successor) == NULL;
+    candidate_test *is_candidate = takes_any ? has_copy : stepdown_is_successor;
     unsigned count = 0, turn;
 
     for (size_t i = 1; i < c->node_count; i++)
         count += is_candidate(c, c->nodes[i]);
     if (c->failover->stepdown.asked == 0 || count == 0)
-        return best_candidate(c);
+        return best_candidate(c, is_candidate);
     turn = c->failover->stepdown.asked % count;
     for (size_t i = 1; i < c->node_count; i++)
         if (is_candidate(c, c->nodes[i]) && turn-- == 0)
@@ -86,6 +99,22 @@ static void ask(struct cluster *c, struct node *replica, unsigned mflags, const 
     if ((s->asked & (s->asked + 1)) == 0) /* ever more rarely */
         action_log(c, LOG_WARNING, "Asking replica %.40s to take over, because this master %s", replica->id, reason);
     s->asked++;
+}
+
+const char *stepdown_hand_over(struct cluster *c, struct node *replica, const char *reason)
+{
+    if (replica == NULL)
+        replica = best_candidate(c, stepdown_is_successor);
+    if (!node_is_voter(c->myself) || c->failover->stepdown.lost)
+        return "this node is not a serving master";
+    if (c->failover->manual.end != 0 || resign_is_fenced(c))
+        return "a failover is already in progress";
+    if (replica == NULL || !stepdown_is_successor(c, replica))
+        return "no healthy replica with a complete copy can be reached";
+    if (!reaches_quorum(c) || !message_send_plain(c, replica, CODEC_MFSTART, 0))
+        return "no majority can be reached";
+    action_log(c, LOG_WARNING, "Asking replica %.40s to take over, because this master %s", replica->id, reason);
+    return NULL;
 }
 
 bool cluster_can_step_down(const struct cluster *c)
@@ -181,7 +210,7 @@ static void settle_loss(struct cluster *c)
 {
     struct stepdown *s = &c->failover->stepdown;
     struct survey replicas = survey_replicas(c);
-    struct node *best = best_candidate(c);
+    struct node *best = best_candidate(c, has_copy);
 
     if (replicas.down > 0)
         s->all_up_at = 0;
@@ -204,18 +233,15 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
 {
     struct stepdown *s = &c->failover->stepdown;
 
-    if (r->damaged != s->damaged)
-        cluster_tell_all(c, NEWS_TICKS); /* the offset that a replica reports changes */
     if ((r->leaving && !s->leaving) || !node_is_voter(c->myself))
         s->ask_at = s->asked = 0;
-    s->damaged = r->damaged;
     s->leaving = r->leaving;
     if (s->lost && !node_is_voter(c->myself)) {
         adopt_copy(c);
     } else if (s->lost) {
         if (!sync_is_active(c))
             settle_loss(c);
-    } else if (node_is_voter(c->myself) && (s->leaving || s->damaged)) {
+    } else if (node_is_voter(c->myself) && (s->leaving || (cluster_is_damaged(c) && (node_sickness(c->myself) & HEALTH_STALLED) == 0))) {
         if (c->failover->manual.end != 0)
             s->ask_at = c->now + (s->leaving ? 0 : AFTER_FAILURE_MS);
         else
@@ -226,7 +252,7 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
 void stepdown_on_request(struct cluster *c, const struct codec_header *h)
 {
     bool able =
-        sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !c->failover->stepdown.damaged && !c->config.replica_no_failover;
+        sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !cluster_is_damaged(c) && !c->config.replica_no_failover;
 
     if (!able || c->failover->manual.end != 0)
         return;

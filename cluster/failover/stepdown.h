@@ -18,6 +18,15 @@ void stepdown_open(struct cluster *c, const struct cluster_options *options);
 /* The driver's report, which precedes every tick. Requests leave from here. */
 void stepdown_on_replication(struct cluster *c, const struct cluster_replication *r);
 
+/* Whether n is a healthy, reachable and electable replica of this master, with a complete copy. */
+bool stepdown_is_successor(const struct cluster *c, const struct node *n);
+
+/*
+ * Asks that replica, or the best one if it is NULL, for one planned failover. `reason` completes "because this master ..." in the log.
+ * Returns NULL if the request has left, or else why it has not. The failover is under way while c->failover->manual.end is set.
+ */
+const char *stepdown_hand_over(struct cluster *c, struct node *replica, const char *reason);
+
 /* MFSTART from this replica's master. */
 void stepdown_on_request(struct cluster *c, const struct codec_header *h);
 

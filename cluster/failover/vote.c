@@ -14,6 +14,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/bus/pace.h"
 #include "cluster/failover/ballot.h"
+#include "cluster/failover/diagnosis.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
@@ -61,6 +62,8 @@ static const char *refusal(const struct cluster *c, const struct node *candidate
         return "it is a master, or its master is not known";
     if (!may_be_replaced(master, h) && !node_is_silent(c, master))
         return "its master is up";
+    if (diagnosis_skips_vote(c))
+        return "the disk of this node is stalled, and the other voters are enough";
     if (voted_lately(c, candidate) && (c->planted_bugs & CLUSTER_BUG_VOTE_TWICE) == 0)
         return "a vote to replace this master was given a short time ago";
     if (claim_is_old(c, master, h))

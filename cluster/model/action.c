@@ -117,8 +117,12 @@ void action_persist(struct cluster *c, bool lazy)
     struct buf text = {0};
     struct cluster_action *a;
 
-    if (!c->persist_sync && !(lazy && c->persist_lazy))
+    if (!c->persist_sync && !(lazy && c->persist_lazy && (!c->disk_stalled || c->persist_owed)))
         return;
+    if (c->persist_sync) {
+        c->saved_epoch = c->current_epoch;
+        c->persist_deferred = false;
+    }
     c->print_conf(c, &text);
     a = action_add(c, CLUSTER_PERSIST);
     a->sync = c->persist_sync;

@@ -334,6 +334,28 @@ static bool is_forgotten(const struct extension *e)
     return e->type == CODEC_EXT_FORGOTTEN && e->body.size >= CLUSTER_ID_SIZE + 8;
 }
 
+/* A health note is causes, flags, penalty causes and zero (u16 each), and then penalty, started, sent, accepted, check, checked (u64). */
+enum { HEALTH_TIMES_AT = 8, HEALTH_TIMES = 6, HEALTH_SIZE = HEALTH_TIMES_AT + 8 * HEALTH_TIMES };
+
+/* Leaves *out untouched if the note is too short, or has a time that could overflow in a sum. */
+static void read_health(struct slice body, struct health_note *out)
+{
+    struct health_note note;
+    msec_t *const times[HEALTH_TIMES] = {&note.penalty_ms, &note.started, &note.sent, &note.accepted, &note.check, &note.checked};
+
+    if (body.size < HEALTH_SIZE)
+        return;
+    note = (struct health_note){.causes = get16(body.data), .flags = get16(body.data + 2), .penalty_causes = get16(body.data + 4)};
+    for (size_t i = 0; i < HEALTH_TIMES; i++) {
+        uint64_t time = get64(body.data + HEALTH_TIMES_AT + 8 * i);
+
+        if (time > INT64_MAX / 4)
+            return;
+        *times[i] = (msec_t)time;
+    }
+    *out = note;
+}
+
 void codec_read_extensions(struct slice m, struct codec_extensions *out)
 {
     size_t at;
@@ -364,6 +386,9 @@ void codec_read_extensions(struct slice m, struct codec_extensions *out)
                 break;
             out->claim_basis = get64(e.body.data);
             out->claimed = e.body.data + 8;
+            break;
+        case CODEC_EXT_HEALTH:
+            read_health(e.body, &out->health);
             break;
         case CODEC_EXT_LOST_SINCE:
             if (e.body.size >= 8)
@@ -517,6 +542,19 @@ void codec_write_extension_claim(struct buf *b, uint64_t basis, const uint8_t *s
 
     put64(p, basis);
     memcpy(p + 8, slots, CODEC_SLOTS_SIZE);
+}
+
+void codec_write_extension_health(struct buf *b, const struct health_note *note)
+{
+    const msec_t times[HEALTH_TIMES] = {note->penalty_ms, note->started, note->sent, note->accepted, note->check, note->checked};
+    uint8_t *p = append_extension(b, CODEC_EXT_HEALTH, HEALTH_SIZE);
+
+    put16(p, note->causes);
+    put16(p + 2, note->flags);
+    put16(p + 4, note->penalty_causes);
+    put16(p + 6, 0);
+    for (size_t i = 0; i < HEALTH_TIMES; i++)
+        put64(p + HEALTH_TIMES_AT + 8 * i, (uint64_t)times[i]);
 }
 
 void codec_write_extension_lost_since(struct buf *b, uint64_t epoch)

@@ -63,12 +63,14 @@ enum {
     CODEC_EXT_ZONE = 8,
     CODEC_EXT_CLAIM = 0x6361, /* Cairn's own: an open claim (claim.h). Redis skips what it does not know */
     CODEC_EXT_LOST_SINCE = 0x6362, /* Cairn's own: the sender has won no election since this epoch (ballot.h) */
+    CODEC_EXT_HEALTH = 0x6363,     /* Cairn's own, for nodes with CODEC_FEATURE_HEALTH: a struct health_note */
 };
 
 /* What the sender of a message can do beyond Redis 7; the last byte of the message flags, which Redis leaves zero. Never renumber. */
 enum codec_feature {
     CODEC_FEATURE_TURNS = 1, /* it stands for election in turn, knows AUTH_DENIED, and votes again for a candidate that lost */
     CODEC_FEATURE_SUSPECT = 2, /* it knows SUSPECT */
+    CODEC_FEATURE_HEALTH = 4,  /* it exchanges health notes; set only while health-timeout is on */
     CODEC_FEATURES = CODEC_FEATURE_TURNS | CODEC_FEATURE_SUSPECT,
 };
 
@@ -126,6 +128,7 @@ struct codec_extensions {
     const uint8_t *claimed; /* CODEC_SLOTS_SIZE bytes; borrowed. NULL: no claim is open */
     uint64_t claim_basis;
     uint64_t lost_since; /* 0: not sent */
+    struct health_note health;
     bool has_shard_id;
     char shard_id[CLUSTER_ID_SIZE + 1];
     char hostname[CLUSTER_NAME_SIZE];
@@ -174,6 +177,7 @@ void codec_write_extension_text(struct buf *b, uint16_t type, const char *text);
 void codec_write_extension_port(struct buf *b, uint16_t type, uint16_t port);
 void codec_write_extension_shard_id(struct buf *b, const char *id);
 void codec_write_extension_lost_since(struct buf *b, uint64_t epoch);
+void codec_write_extension_health(struct buf *b, const struct health_note *note);
 void codec_write_extension_claim(struct buf *b, uint64_t basis, const uint8_t *slots);
 void codec_write_extension_forgotten(struct buf *b, const struct codec_forgotten *f);
 void codec_write_fail(struct buf *b, const char *id);

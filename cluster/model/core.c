@@ -15,10 +15,21 @@ void cluster_changed(struct cluster *c)
 
 void cluster_changed_heard(struct cluster *c)
 {
-    if (cluster_is_large(c))
+    if (c->disk_stalled)
+        c->persist_deferred = true;
+    else if (cluster_is_large(c))
         c->persist_lazy = c->persist_owed = true;
     else
         cluster_changed_durable(c);
+}
+
+void cluster_set_disk_stalled(struct cluster *c, bool stalled)
+{
+    if (!c->persist_deferred)
+        c->saved_epoch = c->current_epoch;
+    else if (!stalled)
+        cluster_changed_durable(c);
+    c->disk_stalled = stalled;
 }
 
 void cluster_changed_claim(struct cluster *c)

@@ -72,6 +72,10 @@ struct cluster {
     uint64_t current_epoch; /* durable before any message tells of it */
     bool ok;                /* cluster_state */
 
+    /* While the disk is stalled, what was only heard from peers is not saved. Messages then carry the epoch that is on disk. */
+    bool disk_stalled, persist_deferred;
+    uint64_t saved_epoch;
+
     uint64_t ticks;
     msec_t tick_time;
     bool stood_still; /* at this tick: there was none for half a node timeout */
@@ -97,6 +101,7 @@ struct cluster {
     bool tell_replicas;  /* this master has a new config epoch: PONG to its replicas, ahead of the other news */
     bool tell_siblings;  /* my master is FAIL, or an election is planned: PONG to the shard's other replicas */
     bool unpause_due;    /* PAUSE 0, behind everything else */
+    bool unfence_due;    /* likewise the end of a FENCE */
     bool pong_all;       /* broadcast a PONG at the end of this step */
     unsigned pong_ticks; /* and at the end of so many ticks: cluster_tell_all */
     bool persist_sync;   /* something durable changed since the last PERSIST */
@@ -116,6 +121,20 @@ void cluster_changed_claim(struct cluster *c);   /* lazy_setslot: noted now, dur
 void cluster_tell_all(struct cluster *c, unsigned ticks); /* a PONG to all at the end of each of the next ticks, for all news until then */
 void cluster_map_changed(struct cluster *c);              /* owners, addresses, roles */
 
+void cluster_set_disk_stalled(struct cluster *c, bool stalled);
+
+/* The current epoch for the header of a message. It is durable by the time the message leaves. */
+static inline uint64_t cluster_epoch_to_send(const struct cluster *c)
+{
+    return c->persist_deferred && !c->persist_sync ? c->saved_epoch : c->current_epoch;
+}
+
+/* 0 if nodes are not judged by their health. */
+static inline msec_t cluster_patience(const struct cluster *c)
+{
+    return health_patience_of(c->config.health_timeout_ms, c->config.node_timeout_ms);
+}
+
 /* Whether the cluster has so many nodes that messages to all of them have to be rationed. */
 bool cluster_is_large(const struct cluster *c);
 
@@ -125,7 +144,7 @@ bool cluster_has_keys(const struct cluster *c);
 /* The enum codec_feature bits of this node. */
 static inline uint8_t cluster_features(const struct cluster *c)
 {
-    return (c->planted_bugs & CLUSTER_REDIS_SCHEDULE) != 0 ? 0 : CODEC_FEATURES;
+    return (c->planted_bugs & CLUSTER_REDIS_SCHEDULE) != 0 ? 0 : CODEC_FEATURES | (cluster_patience(c) != 0 ? CODEC_FEATURE_HEALTH : 0);
 }
 
 static inline bool bit_get(const uint8_t *bits, unsigned at)

@@ -112,6 +112,7 @@ struct node {
     uint64_t seen_epoch;  /* the greatest current epoch that it has spoken of */
     uint64_t agreed;      /* to which open claim of this node: claim_number */
 
+    struct health_contact health;
     struct sync_contact sync;
 
     size_t index; /* in cluster.nodes */
@@ -155,6 +156,12 @@ static inline bool node_has(const struct node *n, enum codec_feature feature)
 static inline bool node_share(const struct cluster *c, const struct node *n, enum codec_feature feature)
 {
     return (cluster_features(c) & n->features & feature) != 0;
+}
+
+/* Bits of enum health_cause, as the node last reported them. Redis and older versions report none. */
+static inline unsigned node_sickness(const struct node *n)
+{
+    return n->health.note.causes;
 }
 
 /* A master with at least one slot: it counts in `size`, and it votes. */

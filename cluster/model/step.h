@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/types.h"
+#include "cluster/model/health.h"
 
 enum {
     CLUSTER_ID_SIZE = 40,    /* a node id: lower-case hex, on the wire without terminator */
@@ -56,6 +57,7 @@ struct cluster_config {
     struct cluster_announce announce_client;
     enum cluster_endpoint preferred_endpoint;
     msec_t node_timeout_ms;           /* 15000 */
+    msec_t health_timeout_ms;         /* HEALTH_TIMEOUT_OFF; see health_patience_of */
     int replica_validity_factor;      /* 10 */
     int migration_barrier;            /* 1 */
     bool allow_replica_migration;     /* yes */
@@ -115,6 +117,13 @@ enum {
     CLUSTER_BUG_DROP_EARLY = 131072,         /* the simulator's driver: the source drops the keys when FINISH has left */
     CLUSTER_BUG_BALLOTS_KEPT_BACK = 262144,  /* a vote does not name the masters whose votes must not count beside it */
     CLUSTER_BUG_CLAIM_NOT_HEARD = 524288,    /* the target serves what it claims before a majority has heard of it */
+    CLUSTER_BUG_NO_PROOF = 1 << 20,          /* a replica offers to replace a sick master without proving its own health */
+    CLUSTER_BUG_NO_HOLD_DOWN = 1 << 21,      /* a shard forgets that it has just replaced a sick master */
+    CLUSTER_BUG_NO_FENCE = 1 << 22,          /* a master that has resigned goes on serving */
+    CLUSTER_BUG_NEEDS_DISK = 1 << 23,        /* a node with a stalled disk saves nodes.conf as usual */
+    CLUSTER_BUG_ONE_OBSERVER = 1 << 24,      /* one peer's failure to connect makes a port count as blocked */
+    CLUSTER_BUG_SICK_DROPS = 1 << 25,        /* a master drops members although the fault may be its own */
+    CLUSTER_BUG_RESTARTS_IGNORED = 1 << 26,  /* nobody counts a node's restarts */
     CLUSTER_REDIS_SCHEDULE = 1 << 30,        /* no fault: pings, reports and elections at the times of Redis 7, to compare */
 };
 
@@ -192,9 +201,16 @@ struct cluster_replication {
     msec_t age_ms;      /* replica: link up: since the last byte from the master; down: since it went down */
     bool paused;        /* master: the pause of CLUSTER_PAUSE is in force, no command that began before it still runs,
                          * and `offset` is the end: nothing is written before the pause ends */
-    bool damaged;       /* some of the data cannot be read: a master hands over, and a replica is elected only by an operator */
     bool leaving;       /* master: it is about to stop, and hands over first */
     uint64_t probe;     /* replica: a new number asks whether the master is at its address now (cluster_probe_answered); 0: none */
+
+    /*
+     * Health. These are read in every report. A proof is a test of the log, the store and the workers that took at most a quarter of
+     * the patience, and found room on the disk. It is needed only while cluster_health says `proof_wanted`.
+     */
+    unsigned health;     /* bits of enum health_cause; a stall is reported once it has lasted for the patience */
+    bool proven;         /* there has been a proof, */
+    msec_t proof_age_ms; /* and the newest one began so long ago */
 
     /* Synchronous replication (sync.h). These are read in every report, also in one about another master. */
     uint64_t promise;     /* of the last view that the driver has obeyed: it grants no more leases in a term below this */
@@ -253,6 +269,12 @@ enum cluster_action_type {
     CLUSTER_OFFSET_WANTED, /* offset: say REPLICATION as soon as the applied offset is there (manual failover) */
     CLUSTER_LOG,           /* level (enum log_level), text: an event for the log */
     CLUSTER_SYNC,          /* view: the state of synchronous replication has changed (sync.h) */
+    /*
+     * FENCE with !ok: this sick master may be replaced from the next action on. Without touching the disk, the driver stops acknowledging
+     * commands, including those under way, and closes its clients. Replication links stay. With ok: the node is a replica now, or nobody
+     * has taken over in time.
+     */
+    CLUSTER_FENCE,
 };
 
 struct cluster_action {

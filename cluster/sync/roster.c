@@ -12,6 +12,7 @@
  */
 #include "cluster/sync/roster.h"
 
+#include "cluster/failover/diagnosis.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/round.h"
@@ -181,12 +182,15 @@ static bool drop_member(struct cluster *c, struct sync_record *next)
     struct roster *r = &c->sync->roster;
     const char *why = "";
     const struct sync_member *m = due_to_drop(c, &why);
+    bool allowed = diagnosis_allows_drop(c, node_find(c, m->node), r->drop_since);
 
     if (!round_heard_since(c, next, r->drop_since)) {
         if (c->sync->rounds[ROUND_PROBE].id == 0)
             round_probe(c, false);
         return false;
     }
+    if (!allowed)
+        return false;
     action_log(c, LOG_WARNING, "Dropping %s from the in-sync set, because %s", m->node, why);
     sync_record_remove(next, m->node);
     r->drop_since = 0;
@@ -228,7 +232,7 @@ static bool may_turn_on(const struct cluster *c)
 
 static bool steer(struct cluster *c, struct sync_record *next)
 {
-    if (c->now < c->sync->roster.steer_at)
+    if (c->now < c->sync->roster.steer_at || c->disk_stalled)
         return false;
     c->sync->roster.steer_at = c->now + (cluster_is_large(c) ? STEER_LARGE_MS : next->mark == SYNC_ON ? CLUSTER_TICK_MS : 0);
     switch (witness_choice_step(c, next)) {

@@ -221,7 +221,7 @@ static bool master_is_gone(const struct cluster *c)
 /* A node with cluster-replica-no-failover is a member only if it was a master. It may take back the place that the record gives it. */
 bool sync_role_may_take_over(const struct cluster *c)
 {
-    return sync_is_electable(c, c->myself) && !c->failover->stepdown.damaged && (!c->config.replica_no_failover || sync_is_last_master(c));
+    return sync_is_electable(c, c->myself) && !cluster_is_damaged(c) && (!c->config.replica_no_failover || sync_is_last_master(c));
 }
 
 /* ---- A master that is no member ---- */

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "cluster/bus/message.h"
+#include "cluster/failover/diagnosis.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/round.h"
@@ -219,6 +220,8 @@ void witness_on_request(struct cluster *c, struct node *sender, struct link *l, 
     const struct sync_entry *e;
 
     if (request->record.term == 0)
+        return;
+    if ((h->type == CODEC_SYNC_STORE || request->term != 0) && diagnosis_skips_record(c, &request->record))
         return;
     if (h->type == CODEC_SYNC_STORE)
         answer.verdict = on_store(c, sender, &request->record);

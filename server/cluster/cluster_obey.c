@@ -240,6 +240,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_PROMOTE:
         promote(s);
         break;
+    case CLUSTER_FENCE:
     case CLUSTER_OFFSET_WANTED: /* the report before the next tick has the offset */
         break;
     case CLUSTER_SYNC:

@@ -51,7 +51,7 @@ void repl_report(struct repl *r, struct cluster_replication *out)
         .offset = wal_tail(r->wal),
         .whole = verdict.is_complete,
         .unconfirmed = !verdict.is_complete && verdict.lead == COPY_LEAD_BY_OPERATOR,
-        .damaged = store_is_damaged(node_store(r->node)) && verdict.lead != COPY_LEAD_YES,
+        .health = store_is_damaged(node_store(r->node)) && verdict.lead != COPY_LEAD_YES ? HEALTH_DAMAGED : 0,
         .probe = atomic_load(&r->replica->probe),
         .link_up = repl_link_state(r) == REPL_LINK_CONNECTED,
     };
