@@ -38,6 +38,7 @@ room(cluster
         ownership/update.c
         sync/ledger_map.c
         sync/ledger_rules.c
+        sync/quorum.c
         sync/roster.c
         sync/round.c
         sync/sync_driver.c

@@ -130,7 +130,7 @@ static void learn_health(struct cluster *c, struct node *sender, struct node *n,
     bool bad = (g->flags & (NODE_PFAIL | NODE_FAIL)) != 0;
     msec_t pong = (msec_t)g->pong_received_s * 1000;
 
-    if (node_is_master(sender)) {
+    if (failure_report_counts(c, n, sender)) {
         if (bad)
             failure_report_add(c, n, sender);
         else

@@ -9,6 +9,7 @@
 
 #include "cluster/bus/message.h"
 #include "cluster/model/node.h"
+#include "cluster/sync/quorum.h"
 
 enum {
     CLOSE_PART = 10,  /* of the node timeout: between two PINGs to a node that is watched closely */
@@ -84,6 +85,8 @@ bool pace_is_due(const struct cluster *c, const struct node *n)
 {
     if (cluster_features(c) == 0)
         return is_quiet(c, n);
+    if (c->now - n->answered > close_ms(c) && quorum_record(c, n) != NULL)
+        return true; /* this node is a witness of n's shard or belongs to it, and does the voters' job there */
     if (!node_is_voter(c->myself))
         return is_quiet(c, n) || (is_watched(c, n) && c->now - n->answered > close_ms(c));
     if (node_is_voter(n))

@@ -19,7 +19,7 @@
  *     that enough voters would vote in it.
  * (6) In a synchronous shard only members stand, and (2) does not apply: a member has every committed write. The winner of the votes
  *     takes over when it has won the term too. A master without slots is replaced without votes, and so is one that most voters have
- *     long held as gone (sync_role.h).
+ *     long held as gone (sync_role.h). Where the witnesses take the place of the voters, there are no votes at all (quorum.h).
  */
 #include "cluster/failover/election.h"
 
@@ -35,6 +35,7 @@
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/sync/quorum.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/term.h"
@@ -213,6 +214,8 @@ static void ask(struct cluster *c)
 
 static bool needs_no_votes(const struct cluster *c)
 {
+    if (quorum_record(c, c->myself) != NULL)
+        return true;
     return sync_is_active(c) && (c->failover->manual.takeover || c->myself->master->slot_count == 0 || sync_role_is_orphaned(c));
 }
 

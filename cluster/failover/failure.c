@@ -13,6 +13,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/sync/quorum.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -53,15 +54,29 @@ static bool speaks_first(const struct cluster *c, const struct node *failed)
     return node_is_voter(c->myself) && ahead < FIRST_SPEAKERS;
 }
 
-/* Redis Cluster spec, failure detection: the majority of the masters with slots hold it as failing. */
+bool failure_report_counts(const struct cluster *c, const struct node *n, const struct node *reporter)
+{
+    const struct sync_record *record = quorum_record(c, n);
+
+    return record != NULL ? sync_record_has_witness(record, reporter->id) : node_is_master(reporter);
+}
+
+/* Whether a majority of the masters with slots holds n as failing, or a majority of the witnesses that take their place. */
+static bool has_quorum(struct cluster *c, struct node *n)
+{
+    const struct sync_record *record = quorum_record(c, n);
+    size_t votes = failure_report_counts(c, n, c->myself);
+
+    if (record == NULL)
+        return n->report_count + 1 >= node_quorum(c) && failure_report_count(c, n) + votes >= node_quorum(c);
+    for (size_t i = failure_report_count(c, n); i-- > 0;)
+        votes += sync_record_has_witness(record, n->reports[i].reporter->id);
+    return 2 * votes > record->witness_count;
+}
+
 static void fail_by_quorum(struct cluster *c, struct node *n)
 {
-    size_t votes;
-
-    if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_FAIL) || n->report_count + 1 < node_quorum(c))
-        return;
-    votes = failure_report_count(c, n) + (node_is_master(c->myself) ? 1 : 0);
-    if (votes < node_quorum(c))
+    if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_FAIL) || !has_quorum(c, n))
         return;
     action_log(c, LOG_NOTICE, "Marking node %.40s as failing (quorum reached)", n->id);
     set_fail(c, n);
@@ -129,6 +144,7 @@ void failure_check(struct cluster *c, struct node *n)
         return;
     /* In a large cluster only a failure that leaves slots unserved is worth a message from every voter to every other. */
     c->tell_masters |= node_is_voter(n) || !cluster_is_large(c);
+    c->pong_all |= quorum_record(c, n) != NULL && failure_report_counts(c, n, c->myself);
     fail_by_quorum(c, n);
 }
 

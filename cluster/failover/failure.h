@@ -22,4 +22,7 @@ void failure_on_pong(struct cluster *c, struct node *n);
 /* A FAIL message names it. */
 void failure_on_fail(struct cluster *c, struct node *n, const struct node *sender);
 
+/* Whether the reporter has a say in marking n as FAIL. */
+bool failure_report_counts(const struct cluster *c, const struct node *n, const struct node *reporter);
+
 #endif

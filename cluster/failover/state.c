@@ -3,6 +3,9 @@
  *
  * fail: a slot without a working owner (with full coverage), or this node is in a minority.
  * To fail at once; to ok, for a master, only after the delays that let news of a failover arrive first.
+ *
+ * Where the witnesses take the place of the voters (quorum.h), the term and its leases protect the data. The state then only tells clients
+ * to look elsewhere, and needs neither a lease nor the delays.
  */
 #include "cluster/failover/state.h"
 
@@ -12,6 +15,8 @@
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
+#include "cluster/sync/quorum.h"
+#include "cluster/sync/roster.h"
 
 static bool covered(const struct cluster *c)
 {
@@ -70,6 +75,8 @@ msec_t cluster_writes_until(const struct cluster *c)
         return low;
     if (!node_is_voter(c->myself) || node_quorum(c) == 1 || (c->planted_bugs & CLUSTER_BUG_NO_LEASE) != 0)
         return INT64_MAX;
+    if (quorum_record(c, c->myself) != NULL)
+        return INT64_MAX;
     while (high - low > 1) { /* a majority heard it at low or later (or low is too long ago), none at high */
         msec_t middle = low + (high - low) / 2;
 
@@ -109,22 +116,32 @@ bool state_is_heard(const struct cluster *c)
     return !in_minority(c) && (c->failover->minority_time == 0 || c->now - c->failover->minority_time >= rejoin_ms(c));
 }
 
+/* A master that is the only member cannot have been replaced, so it needs no witnesses as long as it holds its term. */
+static bool is_cut_off(const struct cluster *c, const struct sync_record *record)
+{
+    return !quorum_is_present(c, record) && !(roster_is_leading(c) && c->sync->roster.stored.member_count == 1);
+}
+
 bool cluster_is_unheard(const struct cluster *c)
 {
-    if (resign_is_fenced(c))
+    const struct sync_record *record = quorum_record(c, c->myself);
+
+    if (resign_is_fenced(c) || (!c->ok && record != NULL && is_cut_off(c, record)))
         return true;
     return !c->ok && (c->failover->ok_from == 0 || c->now < c->failover->ok_from || !state_is_heard(c) || cluster_data_lost(c));
 }
 
 bool state_update(struct cluster *c)
 {
+    const struct sync_record *record = quorum_record(c, c->myself);
     bool minority = in_minority(c), new = is_new(c), master = node_is_master(c->myself);
-    bool ok = !minority && !cluster_data_lost(c) && !resign_is_fenced(c) && (!c->config.require_full_coverage || covered(c));
+    bool cut_off = record != NULL ? is_cut_off(c, record) : minority;
+    bool ok = !cut_off && !cluster_data_lost(c) && !resign_is_fenced(c) && (!c->config.require_full_coverage || covered(c));
 
     if (c->failover->ok_from == 0)
         c->failover->ok_from = c->now + (new ? 0 : STARTUP_DELAY_MS);
     /* A master that has just started does not look yet: it knows no peer, which is no minority it has to make up for. */
-    if (master && !c->ok && c->now < c->failover->ok_from)
+    if (master && !c->ok && c->now < c->failover->ok_from && !(record != NULL && roster_is_leading(c)))
         return false;
     if (minority) {
         if (!new)
@@ -133,7 +150,7 @@ bool state_update(struct cluster *c)
     }
     if (ok == c->ok)
         return false;
-    if (ok && master && c->failover->minority_time != 0 && c->now - c->failover->minority_time < rejoin_ms(c))
+    if (ok && master && record == NULL && c->failover->minority_time != 0 && c->now - c->failover->minority_time < rejoin_ms(c))
         return false;
     c->ok = ok;
     action_log(c, LOG_NOTICE, "Cluster state changed: %s", ok ? "ok" : "fail");

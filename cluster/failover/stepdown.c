@@ -16,6 +16,7 @@
 #include "cluster/failover/standing.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/sync/quorum.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -82,11 +83,11 @@ static struct node *next_candidate(const struct cluster *c)
 
 static bool reaches_quorum(const struct cluster *c)
 {
-    unsigned voters = 1;
+    unsigned voters = quorum_counts(c, c->myself);
 
     for (size_t i = 1; i < c->node_count; i++)
-        voters += node_is_voter(c->nodes[i]) && is_up(c->nodes[i]);
-    return voters >= node_quorum(c);
+        voters += quorum_counts(c, c->nodes[i]) && is_up(c->nodes[i]);
+    return voters >= quorum_size(c);
 }
 
 static void ask(struct cluster *c, struct node *replica, unsigned mflags, const char *reason)

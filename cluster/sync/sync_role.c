@@ -17,6 +17,7 @@
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/sync/quorum.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_shard.h"
@@ -206,16 +207,16 @@ bool sync_role_is_orphaned(const struct cluster *c)
 
 static bool master_is_gone(const struct cluster *c)
 {
-    unsigned voters = 0;
+    unsigned voters = quorum_counts(c, c->myself);
 
     if (!sync_is_active(c) || c->myself->master == NULL || !node_is(c->myself->master, NODE_PFAIL | NODE_FAIL) || c->repl_link_up)
         return false;
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        voters += node_is_voter(n) && n->sync.master_gone_at != 0 && c->now - n->sync.master_gone_at <= GONE_REPORT_MS;
+        voters += quorum_counts(c, n) && n->sync.master_gone_at != 0 && c->now - n->sync.master_gone_at <= GONE_REPORT_MS;
     }
-    return voters >= node_quorum(c);
+    return voters >= quorum_size(c);
 }
 
 /* A node with cluster-replica-no-failover is a member only if it was a master. It may take back the place that the record gives it. */
