@@ -4,6 +4,7 @@ room(cluster
         model/announce.c
         model/codec.c
         model/core.c
+        model/group_config.c
         model/health.c
         model/ledger.c
         model/node.c
@@ -29,6 +30,14 @@ room(cluster
         failover/stepdown.c
         failover/turn.c
         failover/vote.c
+        group/contact.c
+        group/founding.c
+        group/group.c
+        group/group_step.c
+        group/hello.c
+        group/membership.c
+        group/switchover.c
+        group/waiting.c
         ownership/arrival.c
         ownership/claim.c
         ownership/epoch.c

@@ -21,6 +21,7 @@
 #include "cluster/failover/resign.h"
 #include "cluster/failover/state.h"
 #include "cluster/failover/stepdown.h"
+#include "cluster/group/group_step.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
@@ -75,14 +76,18 @@ static void apply_config(struct cluster *c, const struct cluster_config *config)
     struct node *me = c->myself;
     uint16_t port = announced(config->announce_port, config->port);
     uint16_t tls_port = announced(config->announce_tls_port, config->tls_port);
+    uint16_t base = config->tls_cluster ? tls_port : port, second = config->tls_cluster ? port : tls_port;
 
     c->config = *config;
     if (c->config.node_timeout_ms < 1)
         c->config.node_timeout_ms = 1;
-    node_set_address(c, me, config->announce_ip[0] != '\0' ? config->announce_ip : me->ip,
-                     config->tls_cluster ? tls_port : port, config->tls_cluster ? port : tls_port,
-                     announced(config->announce_bus_port, cluster_bus_port(config)));
-    node_set_names(c, me, config->announce_hostname, config->announce_human_nodename);
+    if (cluster_is_group(c)) { /* its host and its bus port are those under which it finds itself in the list */
+        node_set_address(c, me, me->ip, base, second, me->bus_port);
+    } else {
+        node_set_address(c, me, config->announce_ip[0] != '\0' ? config->announce_ip : me->ip, base, second,
+                         announced(config->announce_bus_port, cluster_bus_port(config)));
+        node_set_names(c, me, config->announce_hostname, config->announce_human_nodename);
+    }
     announce_set(c, me, &config->announce_client);
     node_set_flags(c, me, config->replica_no_failover ? NODE_NOFAILOVER : 0,
                    config->replica_no_failover ? 0 : NODE_NOFAILOVER);
@@ -106,6 +111,8 @@ enum err cluster_new(const struct cluster_options *options, struct cluster **out
     c->replication = options->replication;
     c->planted_bugs = options->planted_bugs;
     c->sync->bugs = options->sync_bugs;
+    if (options->config.group.name[0] != '\0')
+        c->group = group_core_new(c, options);
     if (options->nodes_conf.size > 0) {
         e = nodes_conf_load(c, options->nodes_conf);
         if (e != OK)
@@ -139,6 +146,7 @@ void cluster_free(struct cluster *c)
     free(c->failover);
     free(c->ownership);
     free(c->sync);
+    group_core_free(c->group);
     free(c);
 }
 
@@ -228,7 +236,7 @@ bool cluster_slot_is_open(const struct cluster *c, slot_t slot)
 /* What lies in the store against what nodes.conf says (docs/internals/cluster.md, S8). */
 static void check_data(struct cluster *c)
 {
-    if (!node_is_master(c->myself) || c->keys.count == NULL)
+    if (!node_is_master(c->myself) || c->keys.count == NULL || cluster_is_group(c))
         return;
     for (unsigned s = 0; s < SLOTS; s++) {
         struct node *owner = c->owner[s];
@@ -340,6 +348,8 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
 
 static void handle(struct cluster *c, const struct cluster_event *event)
 {
+    if (cluster_is_group(c) && group_takes_event(c, event))
+        return;
     switch (event->type) {
     case CLUSTER_EVENT_START:
         start(c);
@@ -409,6 +419,9 @@ static void handle(struct cluster *c, const struct cluster_event *event)
     case CLUSTER_EVENT_SYNC:
         sync_driver_event(c, event->sync);
         break;
+    case CLUSTER_EVENT_GROUP_FAILOVER:
+        command_error(c, "FAILOVER not allowed in cluster mode.");
+        break;
     }
 }
 
@@ -438,7 +451,7 @@ static void say_master(struct cluster *c)
     const struct node *master = c->myself->master;
 
     if (c->replicate_due && master != NULL) {
-        const char *ip = action_text(c, "%s", master->ip);
+        const char *ip = action_text(c, "%s", node_host(c, master));
         struct cluster_action *a = action_add(c, CLUSTER_REPLICATE);
 
         memcpy(a->node, master->id, sizeof a->node);
@@ -475,6 +488,8 @@ static void finish(struct cluster *c, bool lazy)
     say_promotion(c);
     sync_driver_say(c);
     round_send(c);
+    if (cluster_is_group(c))
+        group_send(c);
     diagnosis_send_notes(c);
     if (c->tell_replicas)
         message_pong_replicas(c, c->myself);
@@ -513,6 +528,8 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
     if (!voter && node_is_voter(c->myself) &&
         (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM))
         state_begin_lease(c);
+    if (cluster_is_group(c))
+        group_run(c, event->type);
     resign_run(c);
     election_run(c);
     sync_run(c);

@@ -7,7 +7,7 @@
  *       [departingSlots first-last,...]
  *       [masterOpen id>first-last,...;id<...;]
  *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [lostSince N] [copyId N]
- *       [syncSalt N] [syncRecords promise/record,...] [changedShard 1] [meet-id 1]...
+ *       [syncSalt N] [syncRecords promise/record,...] [changedShard 1] [meet-id 1]... [groupKind new|data|witness]
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
  *     The bracketed ones are ours; Redis skips variables that it does not know.
@@ -18,6 +18,7 @@
 #include "base/num.h"
 #include "cluster/bus/handshake.h"
 #include "cluster/failover/ballot.h"
+#include "cluster/group/group_step.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/codec.h"
 #include "cluster/model/node.h"
@@ -157,6 +158,8 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
     handshake_print_meets(c, out);
     ballot_print(c, out);
     witness_print(c, out);
+    if (cluster_is_group(c))
+        group_print(c, out);
     buf_append_byte(out, '\n');
 }
 
@@ -488,6 +491,10 @@ static enum err load_vars(struct cluster *c, struct slice rest)
     while (next_word(&rest, &name)) {
         if (!next_word(&rest, &text))
             return corrupt("bad variable", name);
+        if (slice_equal(name, SLICE_LITERAL("groupKind"))) {
+            TRY(group_parse(c, text));
+            continue;
+        }
         if (parse_variable(c, name, text, &good)) {
             if (!good)
                 return corrupt("bad variable", text);
@@ -549,5 +556,5 @@ enum err nodes_conf_load(struct cluster *c, struct slice text)
     for (size_t i = 0; i < c->node_count; i++) /* only now every master has its own */
         if (c->nodes[i]->master != NULL && node_is_master(c->nodes[i]->master))
             node_set_shard_id(c, c->nodes[i], c->nodes[i]->master->shard_id);
-    return OK;
+    return cluster_is_group(c) ? group_check_loaded(c) : OK;
 }

@@ -17,6 +17,7 @@
 #include "cluster/failover/manual.h"
 #include "cluster/failover/stepdown.h"
 #include "cluster/failover/vote.h"
+#include "cluster/group/group_step.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/codec.h"
@@ -201,6 +202,17 @@ static void apply_shard(struct cluster *c, struct incoming *in)
         update_joined_shard(c, n);
 }
 
+/* In a group the record says who owns the slots, and the list where the nodes are. */
+static void apply_in_group(struct cluster *c, struct incoming *in)
+{
+    if (!node_is_voter(in->sender))
+        apply_role(c, in);
+    diagnosis_on_note(c, in->sender, &in->ext.health);
+    gossip_read(c, in->sender, &in->h, in->bytes);
+    if (in->h.extensions > 0)
+        announce_set(c, in->sender, &in->ext.announce);
+}
+
 static void receive_ping(struct cluster *c, struct incoming *in)
 {
     struct link *l = link_find(c, in->link);
@@ -208,6 +220,10 @@ static void receive_ping(struct cluster *c, struct incoming *in)
     if (in->sender == NULL)
         return;
     apply_pong(c, in);
+    if (cluster_is_group(c)) {
+        apply_in_group(c, in);
+        return;
+    }
     if (in->h.type == CODEC_PING)
         handshake_update_address(c, in->sender, l, &in->h);
     ballot_on_role(c, in->sender, &in->h);
@@ -377,6 +393,8 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     in.sender = known_sender(c, in.h.sender);
     if (is_ping_like(in.h.type))
         codec_read_extensions(bytes, &in.ext);
+    if (cluster_is_group(c) && group_takes_message(c, l, &in.h, in.ext.hello))
+        return;
     if (in.h.master[0] == '\0')
         in.open = (struct open_claim){in.ext.claimed, in.ext.claim_basis};
     if (in.h.mflags & CODEC_MFLAG_EXTENSIONS) {

@@ -72,10 +72,15 @@ void dial_tick(struct cluster *c, struct node *n)
 {
     bool has_address;
 
-    if (n->out != NULL && hangs(c, n->out) && name_of(n) != NULL)
+    if (n->out != NULL && hangs(c, n->out) && (name_of(n) != NULL || cluster_is_group(c)))
         link_close(c, n->out);
     if (n->out != NULL || n->bus_port == 0 || is_paused(c, n))
         return;
+    if (cluster_is_group(c)) { /* the listed address is the only one */
+        if (!node_is(n, NODE_NOADDR))
+            link_connect(c, n, node_host(c, n));
+        return;
+    }
     n->dial_at = c->now + c->config.node_timeout_ms / REDIAL_PART;
     has_address = !node_is(n, NODE_NOADDR) && n->ip[0] != '\0';
     n->dialled_name = name_is_due(c, n, has_address);

@@ -167,11 +167,15 @@ void gossip_read(struct cluster *c, struct node *sender, const struct codec_head
         if (!codec_read_gossip(message, i, &g))
             continue;
         n = node_find(c, g.id);
-        if (n == NULL) {
-            learn_node(c, sender, &g);
-        } else if (n != c->myself && n != sender) {
+        if (n == c->myself || n == sender)
+            continue;
+        if (n != NULL)
             learn_health(c, sender, n, &g);
+        if (cluster_is_group(c)) /* its nodes and their addresses come from the list */
+            continue;
+        if (n == NULL)
+            learn_node(c, sender, &g);
+        else
             learn_address(c, n, &g);
-        }
     }
 }

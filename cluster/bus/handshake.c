@@ -61,11 +61,17 @@ static void take_own_address(struct cluster *c, const char *ip)
     action_log(c, LOG_NOTICE, "IP address for this node updated to %s", me->ip);
 }
 
+/* A node of a group finds its address in the list. */
+static bool learns_own_address(const struct cluster *c)
+{
+    return c->config.announce_ip[0] == '\0' && !cluster_is_group(c);
+}
+
 void handshake_on_ping(struct cluster *c, const struct link *l, const struct codec_header *h, bool known)
 {
     struct node *me = c->myself;
 
-    if (c->config.announce_ip[0] == '\0' && l->local_ip[0] != '\0' && (h->type == CODEC_MEET || me->ip[0] == '\0') &&
+    if (learns_own_address(c) && l->local_ip[0] != '\0' && (h->type == CODEC_MEET || me->ip[0] == '\0') &&
         strcmp(me->ip, l->local_ip) != 0)
         take_own_address(c, l->local_ip);
     if (!known && h->type == CODEC_MEET)
@@ -133,7 +139,7 @@ void handshake_follow_address(struct cluster *c)
     const char *other = NULL;
     unsigned weight = 0; /* of `other`: what most peers use wins */
 
-    for (size_t i = 1; i < c->node_count && c->config.announce_ip[0] == '\0'; i++) {
+    for (size_t i = 1; i < c->node_count && learns_own_address(c); i++) {
         const struct link *l = c->nodes[i]->in;
 
         if (l == NULL || l->local_ip[0] == '\0' || c->now - l->data_received > c->config.node_timeout_ms)
@@ -236,9 +242,8 @@ void handshake_watch_master(struct cluster *c)
     cluster_map_changed(c);
     if (is_unknown)
         action_log(c, LOG_WARNING,
-                   "Master %.40s does not know this replica, or cannot reach its bus port. Check the firewall, and use "
-                   "CLUSTER MEET if this node has been forgotten",
-                   master->id);
+                   "Master %.40s does not know this replica, or cannot reach its bus port. Check the firewall, and %s",
+                   master->id, cluster_is_group(c) ? "the master's group-nodes" : "use CLUSTER MEET if this node has been forgotten");
 }
 
 /* A link under the master's host name proves nothing about its address, until the master has connected and reported that. */

@@ -300,6 +300,15 @@ void message_send_sync(struct cluster *c, const struct link *l, enum codec_type 
     send_on(c, l, type, end(c, &b, 0, 0));
 }
 
+void message_send_hello(struct cluster *c, link_t link, enum codec_type type, struct slice hello)
+{
+    struct buf b = {0};
+
+    begin(c, &b, type, CODEC_MFLAG_EXTENSIONS, NULL);
+    codec_write_extension_bytes(&b, CODEC_EXT_GROUP, hello);
+    send_on(c, &(struct link){.id = link}, type, end(c, &b, 0, 1));
+}
+
 bool message_send_plain(struct cluster *c, struct node *to, enum codec_type type, unsigned mflags)
 {
     struct buf b = {0};

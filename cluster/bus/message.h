@@ -40,6 +40,9 @@ void message_send_denial(struct cluster *c, struct node *to, uint64_t epoch);
 /* SYNC_ASK, SYNC_STORE or SYNC_ANSWER. */
 void message_send_sync(struct cluster *c, const struct link *l, enum codec_type type, const struct codec_sync *body);
 
+/* A PING or PONG that carries only the hello of a group. The link is connected, and need not be one of link.h. */
+void message_send_hello(struct cluster *c, link_t link, enum codec_type type, struct slice hello);
+
 /* A message without body (AUTH_REQUEST, MFSTART). False if there is no link. */
 bool message_send_plain(struct cluster *c, struct node *to, enum codec_type type, unsigned mflags);
 

@@ -48,13 +48,13 @@ static void dial_if_asked(struct cluster *c, struct node *n)
 {
     struct health_contact *h = &n->health;
 
-    if (h->note.check == 0 || h->note.check == h->dial_for || h->dial_link != CLUSTER_LINK_NONE || n->ip[0] == '\0')
+    if (h->note.check == 0 || h->note.check == h->dial_for || h->dial_link != CLUSTER_LINK_NONE || node_host(c, n)[0] == '\0')
         return;
     h->dial_for = h->note.check;
     h->dial_began = c->now;
     h->dial_link = ++c->bus->next_link;
     c->failover->port_check.dials++;
-    action_connect(c, h->dial_link, n->ip, node_base_port(c, n));
+    action_connect(c, h->dial_link, node_host(c, n), node_base_port(c, n));
 }
 
 void port_check_on_link(struct cluster *c, link_t link, bool up)

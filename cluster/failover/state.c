@@ -22,7 +22,7 @@ static bool covered(const struct cluster *c)
 {
     if (c->assigned_count < SLOTS)
         return false;
-    for (size_t i = 0; i < c->node_count; i++)
+    for (size_t i = 0; i < c->node_count && !cluster_is_group(c); i++)
         if (node_is(c->nodes[i], NODE_FAIL) && c->nodes[i]->slot_count > 0)
             return false;
     return true;

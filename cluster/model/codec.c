@@ -381,6 +381,9 @@ void codec_read_extensions(struct slice m, struct codec_extensions *out)
             get_id(e.body.data, out->shard_id);
             out->has_shard_id = codec_id_valid(out->shard_id);
             break;
+        case CODEC_EXT_GROUP:
+            out->hello = e.body;
+            break;
         case CODEC_EXT_CLAIM:
             if (e.body.size < 8 + CODEC_SLOTS_SIZE || get64(e.body.data) > CODEC_EPOCH_MAX)
                 break;
@@ -523,6 +526,11 @@ void codec_write_extension_text(struct buf *b, uint16_t type, const char *text)
     size_t size = strlen(text) + 1;
 
     memcpy(append_extension(b, type, size), text, size);
+}
+
+void codec_write_extension_bytes(struct buf *b, uint16_t type, struct slice bytes)
+{
+    memcpy(append_extension(b, type, bytes.size), bytes.data, bytes.size);
 }
 
 void codec_write_extension_port(struct buf *b, uint16_t type, uint16_t port)

@@ -63,6 +63,7 @@ enum {
     CODEC_EXT_ZONE = 8,
     CODEC_EXT_CLAIM = 0x6361, /* Cairn's own: an open claim (claim.h). Redis skips what it does not know */
     CODEC_EXT_LOST_SINCE = 0x6362, /* Cairn's own: the sender has won no election since this epoch (ballot.h) */
+    CODEC_EXT_GROUP = 0x6367,      /* Cairn's own: the hello of a node of a replica group (group/hello.h) */
     CODEC_EXT_HEALTH = 0x6363,     /* Cairn's own, for nodes with CODEC_FEATURE_HEALTH: a struct health_note */
 };
 
@@ -129,6 +130,7 @@ struct codec_extensions {
     uint64_t claim_basis;
     uint64_t lost_since; /* 0: not sent */
     struct health_note health;
+    struct slice hello;  /* the body of CODEC_EXT_GROUP; borrowed */
     bool has_shard_id;
     char shard_id[CLUSTER_ID_SIZE + 1];
     char hostname[CLUSTER_NAME_SIZE];
@@ -174,6 +176,7 @@ bool codec_read_sync(struct slice message, struct codec_sync *out);       /* fal
 void codec_write_header(struct buf *b, const struct codec_header *h);
 void codec_write_gossip(struct buf *b, const struct codec_gossip *g);
 void codec_write_extension_text(struct buf *b, uint16_t type, const char *text);
+void codec_write_extension_bytes(struct buf *b, uint16_t type, struct slice bytes);
 void codec_write_extension_port(struct buf *b, uint16_t type, uint16_t port);
 void codec_write_extension_shard_id(struct buf *b, const char *id);
 void codec_write_extension_lost_since(struct buf *b, uint64_t epoch);

@@ -44,6 +44,8 @@ struct cluster {
     struct ownership_state *ownership;
     struct sync_core *sync;
 
+    struct group_core *group; /* owned; NULL in a cluster */
+
     struct rng rng;
     msec_t now; /* of the present step; never falls */
 
@@ -133,6 +135,11 @@ static inline uint64_t cluster_epoch_to_send(const struct cluster *c)
 static inline msec_t cluster_patience(const struct cluster *c)
 {
     return health_patience_of(c->config.health_timeout_ms, c->config.node_timeout_ms);
+}
+
+static inline bool cluster_is_group(const struct cluster *c)
+{
+    return c->group != NULL;
 }
 
 /* Whether the cluster has so many nodes that messages to all of them have to be rationed. */

@@ -188,6 +188,12 @@ void node_set_flags(struct cluster *c, struct node *n, unsigned set, unsigned cl
 void node_make_master(struct cluster *c, struct node *n);
 void node_make_replica(struct cluster *c, struct node *n, struct node *master);
 
+/* Where to connect to n; "" if that is not known. A group keeps a listed host that is too long for `ip` in `hostname`. */
+static inline const char *node_host(const struct cluster *c, const struct node *n)
+{
+    return n->ip[0] == '\0' && cluster_is_group(c) ? n->hostname : n->ip;
+}
+
 /* The port of n to which its replicas connect. */
 uint16_t node_replication_port(const struct cluster *c, const struct node *n);
 

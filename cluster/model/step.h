@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/types.h"
+#include "cluster/model/group_config.h"
 #include "cluster/model/health.h"
 
 enum {
@@ -23,6 +24,7 @@ typedef uint64_t link_t;
 #define CLUSTER_LINK_INBOUND ((link_t)1 << 63)
 
 struct buf;
+struct group_failover; /* group.h */
 struct ledger_event;
 struct sync_event; /* sync.h */
 struct sync_view;
@@ -69,6 +71,7 @@ struct cluster_config {
     msec_t repl_ping_period_ms;       /* repl-ping-replica-period: 10000; counts in the validity of a replica's data */
     bool sync_replication;            /* no. A master without a record creates one; only SYNC_EVENT_TURN_OFF ends the mode */
     int sync_min_copies;              /* 1; at most SYNC_MEMBERS_MAX */
+    struct group_config group;
 };
 
 /* Of a node's two ports (0: none, or not known), the one to tell a client that speaks TLS or does not. */
@@ -91,8 +94,10 @@ struct cluster_options {
     bool replication;      /* the driver obeys REPLICATE, PROMOTE, PAUSE, OFFSET_WANTED; false: this node stays a master */
     uint64_t copy_id;      /* of the data in place, below 2^63; it changes when data may have been lost (stepdown.h). 0: not tracked */
     bool no_history;       /* nothing was ever written to the data in place */
+    bool has_data;         /* in a group: it has keys or functions, which joining would erase */
     unsigned planted_bugs; /* CLUSTER_BUG_*: only for the simulator's own test */
     unsigned sync_bugs;    /* SYNC_BUG_* (sync.h): likewise */
+    unsigned group_bugs;   /* GROUP_BUG_* (group.h): likewise */
 };
 
 /* Faults that the simulator must find (tests/sim). Never set elsewhere. */
@@ -153,6 +158,7 @@ enum cluster_event_type {
     CLUSTER_EVENT_LEDGER,        /* ledger: a step of a move between synchronous shards (ledger_rules.h) */
     CLUSTER_EVENT_INHERIT,       /* bytes: what a replica's master said of the slots that SETSLOT opened there (cluster_print_open) */
     CLUSTER_EVENT_SYNC,          /* sync: see sync.h; the reply is in struct cluster_actions */
+    CLUSTER_EVENT_GROUP_FAILOVER, /* failover: see group.h; likewise */
 };
 
 enum cluster_command_type {
@@ -235,6 +241,7 @@ struct cluster_event {
     uint64_t epoch_above; /* CLAIM, RESERVE: the source's config epoch; the claim gets a greater one */
     const struct cluster_replication *replication;
     const struct sync_event *sync;
+    const struct group_failover *failover;
 };
 
 /* ---- Actions -------------------------------------------------------------------------------------------------- */

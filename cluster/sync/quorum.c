@@ -24,7 +24,7 @@ const struct sync_record *quorum_record(const struct cluster *c, const struct no
 
     if (record == NULL || !sync_record_is_on(record))
         return NULL;
-    return record->witness_count >= QUORUM_NODES_MIN ? record : NULL;
+    return record->witness_count >= QUORUM_NODES_MIN || cluster_is_group(c) ? record : NULL;
 }
 
 bool quorum_counts(const struct cluster *c, const struct node *n)

@@ -13,6 +13,7 @@
 #include "cluster/sync/roster.h"
 
 #include "cluster/failover/diagnosis.h"
+#include "cluster/group/membership.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/round.h"
@@ -76,6 +77,8 @@ static const char *objection(const struct cluster *c, const struct sync_member *
         return "it has failed";
     if (node_is(n, NODE_NOFAILOVER))
         return "it has cluster-replica-no-failover set";
+    if (cluster_is_group(c) && membership_has_ended(c, n))
+        return "it is no longer in the group";
     return NULL;
 }
 
@@ -235,6 +238,8 @@ static bool steer(struct cluster *c, struct sync_record *next)
     if (c->now < c->sync->roster.steer_at || c->disk_stalled)
         return false;
     c->sync->roster.steer_at = c->now + (cluster_is_large(c) ? STEER_LARGE_MS : next->mark == SYNC_ON ? CLUSTER_TICK_MS : 0);
+    if (cluster_is_group(c))
+        return membership_steer(c, next);
     switch (witness_choice_step(c, next)) {
     case WITNESSES_CHANGED:
         return true;

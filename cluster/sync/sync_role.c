@@ -169,7 +169,7 @@ void sync_role_run(struct cluster *c)
     const struct node *present = node_is_master(c->myself) ? c->myself : c->myself->master;
     struct node *leader;
 
-    if (!sync_is_active(c) || !c->replication || c->sync->term.reset)
+    if (!sync_is_active(c) || !c->replication || c->sync->term.reset || cluster_is_group(c))
         return;
     leader = node_find(c, c->sync->own->record.members[0].node);
     if (leader == NULL || leader == c->myself || leader == present || !node_is_master(leader) ||

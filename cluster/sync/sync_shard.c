@@ -115,6 +115,12 @@ static void enter(struct cluster *c, struct sync_entry *e)
     cluster_changed_durable(c);
 }
 
+void sync_enter(struct cluster *c, const struct sync_record *record)
+{
+    check(c->sync->entry_count == 0);
+    enter(c, witness_entry(c, record));
+}
+
 const char *sync_adopt(struct cluster *c, const struct sync_record *record)
 {
     struct sync_entry *e = c->sync->own;
@@ -240,7 +246,7 @@ void sync_run(struct cluster *c)
 {
     if (c->sync->own != NULL)
         run_term(c);
-    if (sync_is_active(c) || c->sync->term.phase == TERM_HELD)
+    if (sync_is_active(c) || c->sync->term.phase == TERM_HELD || cluster_is_group(c))
         return;
     /* The record that is marked off may be half stored, and a later term may bring back the one before it. */
     if (sync_is_member(c) && !sync_has_bug(c, SYNC_BUG_NO_COPY_ID))

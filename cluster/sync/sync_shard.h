@@ -55,6 +55,9 @@ bool sync_is_old_replica(const struct node *n);
 /* A message from n has arrived, and shows whether it can keep a record. */
 void sync_note_capable(struct cluster *c, struct node *n, bool capable);
 
+/* A node that keeps no record yet makes this one that of its own shard. */
+void sync_enter(struct cluster *c, const struct sync_record *record);
+
 /* This node leaves its set. It keeps promise and record as a witness does. */
 void sync_leave(struct cluster *c);
 

@@ -1,0 +1,229 @@
+/*
+ * waiting.c - the sentences of group_report.waiting_for. What stops the service comes first, then mistakes, then missing redundancy.
+ *
+ * Each function here appends nothing if it finds nothing. No decision depends on this file.
+ */
+#include "cluster/group/waiting.h"
+
+#include <stdio.h>
+
+#include "cluster/group/contact.h"
+#include "cluster/group/founding.h"
+#include "cluster/group/membership.h"
+#include "cluster/model/action.h"
+
+enum { LOG_AFTER_MS = 2000 };
+
+/* The text lives until the end of the caller's block. */
+#define NAME(address) group_address_text(address, (char[GROUP_ADDRESS_TEXT_SIZE]){0})
+
+static void name_silent(const struct cluster *c, struct buf *out)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < c->group->contact_count; i++) {
+        const struct contact *k = &c->group->contacts[i];
+
+        if (k->state != CONTACT_SILENT)
+            continue;
+        buf_append_format(out, "%s%s%s", count == 0 && out->size > 0 ? " " : "", count == 0 ? "No answer from " : ", ", NAME(&k->address));
+        if (k->address.bus_port != 0)
+            buf_append_format(out, " (bus port %u)", k->address.bus_port);
+        else
+            buf_append_str(out, " (its port is above 55535, so it needs @BUS-PORT in group-nodes)");
+        count++;
+    }
+    if (count > 0)
+        buf_append_byte(out, '.');
+}
+
+static void explain(const struct cluster *c, struct obstacle o, struct buf *out)
+{
+    static const struct contact nobody;
+    const struct contact *k = o.at != NULL ? o.at : &nobody, *second = o.other != NULL ? o.other : &nobody;
+    char at[GROUP_ADDRESS_TEXT_SIZE], other[GROUP_ADDRESS_TEXT_SIZE];
+
+    if (o.kind == OBSTACLE_NONE)
+        return;
+    group_address_text(&k->address, at);
+    group_address_text(&second->address, other);
+    switch (o.kind) {
+    case OBSTACLE_NONE:
+        break;
+    case OBSTACLE_SILENT:
+        buf_append_str(out, "Founding a group needs every node of group-nodes.");
+        name_silent(c, out);
+        break;
+    case OBSTACLE_NOT_A_GROUP:
+        buf_append_format(out, "%s is in group-nodes, but it has cluster-enabled instead of group-name.", at);
+        break;
+    case OBSTACLE_SAME_NODE:
+        buf_append_format(out, "%s and %s in group-nodes %s.", at, other,
+                          k->hello.run == second->hello.run
+                              ? "are the same node"
+                              : "have the same node id. Stop the one whose directory is a copy, and empty it");
+        break;
+    case OBSTACLE_NAME:
+        buf_append_format(out, "%s has group-name %s, but this node has %s.", at, k->hello.name, c->config.group.name);
+        break;
+    case OBSTACLE_DATABASES:
+        buf_append_format(out, "%s has databases %u, but this node has %u.", at, k->hello.server.databases,
+                          c->config.group.server.databases);
+        break;
+    case OBSTACLE_LIST:
+        buf_append_format(out, "%s differs from this node in group-nodes or group-witnesses.", at);
+        break;
+    case OBSTACLE_UNLISTED:
+        buf_append_str(out, "No address in group-nodes leads to this node.");
+        name_silent(c, out);
+        break;
+    case OBSTACLE_NO_BOOTSTRAP:
+        buf_append_format(out, "No node belongs to a group, and none is founded because %s has group-bootstrap no.", at);
+        break;
+    case OBSTACLE_WITNESS_HAS_DATA:
+        buf_append_format(out, "%s has data, but it is in group-witnesses. Empty its directory, or make it a data node.", at);
+        break;
+    case OBSTACLE_TWO_HAVE_DATA:
+        buf_append_format(out, "Both %s and %s have data, but only one node can bring data into a new group. Empty one directory.", at,
+                          other);
+        break;
+    case OBSTACLE_NO_CONSENT:
+        buf_append_format(out, "%s does not reach every node of group-nodes yet.", at);
+        break;
+    case OBSTACLE_TWO_GROUPS:
+        buf_append_format(out, "%s and %s in group-nodes belong to different groups with the same name.", at, other);
+        break;
+    case OBSTACLE_HAS_DATA:
+        buf_append_format(out, "%s has data of its own, which joining the group would erase. Empty its directory to let it join.", at);
+        break;
+    case OBSTACLE_NOT_INVITED:
+        buf_append_format(out, "%s does not have this node in its group-nodes, or cannot reach it.", at);
+        break;
+    }
+}
+
+/* ---- After joining ---- */
+
+/* Names the members of the in-sync set that answer now, or for those that may still return. Returns their number. */
+static unsigned name_members(const struct group_report *r, bool connected, const char *before, struct buf *out)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < r->node_count; i++)
+        if (r->nodes[i].member && r->nodes[i].connected == connected)
+            buf_append_format(out, "%s%s", count++ == 0 ? before : " or ", NAME(r->nodes[i].address));
+    if (count > 0)
+        buf_append_byte(out, '.');
+    return count;
+}
+
+static void explain_minority(const struct cluster *c, const struct group_report *r, struct buf *out)
+{
+    const struct sync_record *record = group_record(c);
+    unsigned possible = 0;
+
+    for (unsigned i = 0; i < c->group->contact_count; i++)
+        possible += c->group->contacts[i].state == CONTACT_SILENT || sync_record_has_witness(record, c->group->contacts[i].id);
+    buf_append_format(out, "The group needs a majority of %u of its %u nodes.", r->quorum, record->witness_count);
+    name_silent(c, out);
+    if (possible >= r->quorum)
+        return;
+    buf_append_str(out, " Too many nodes have lost their directories.");
+    if (name_members(r, true, " To continue, send SYNCSET RESET to one node only: ", out) == 0)
+        buf_append_str(out, " To continue, send SYNCSET RESET to the node with the newest data.");
+}
+
+static void explain_outage(const struct cluster *c, const struct group_report *r, struct buf *out)
+{
+    if (!r->has_majority) {
+        explain_minority(c, r, out);
+    } else if (r->master == GROUP_NOBODY || !r->nodes[r->master].serves) {
+        if (name_members(r, true, "No master serves. The next one will be ", out) == 0 &&
+            name_members(r, false, "No master serves, and no reachable node has all acknowledged writes. The group needs ", out) == 0)
+            buf_append_str(out,
+                           "No known node has all acknowledged writes. If they are lost for good, send SYNCSET RESET to the node with "
+                           "the newest data.");
+    } else if ((int)group_record(c)->member_count < c->config.sync_min_copies) {
+        buf_append_format(out, "sync-min-copies is %d, but the in-sync set has only %u so far.", c->config.sync_min_copies,
+                          group_record(c)->member_count);
+    }
+}
+
+static void explain_mistake(const struct cluster *c, const struct contact *k, struct buf *out)
+{
+    explain(c, founding_mismatch(c, k), out);
+    if (out->size > 0 || k->state != CONTACT_ANSWERS)
+        return;
+    if ((k->hello.flags & HELLO_HAS_DATA) != 0)
+        explain(c, (struct obstacle){.kind = OBSTACLE_HAS_DATA, .at = k}, out);
+    else if (k->hello.kind == GROUP_KIND_NEW)
+        return;
+    else if (!group_includes(c, &k->hello))
+        buf_append_format(out, "%s is in group-nodes, but it belongs to another group with the same name.", NAME(&k->address));
+    else if (k->address.witness != (k->hello.kind == GROUP_KIND_WITNESS))
+        buf_append_format(out, "%s has joined as a %s, which does not match group-witnesses. Empty its directory to let it join again.",
+                          NAME(&k->address), k->address.witness ? "data node" : "witness");
+}
+
+static void explain_node(const struct cluster *c, const struct group_report_node *n, struct buf *out)
+{
+    if (!n->listed)
+        buf_append_format(out, "%s is in the group, but not in this node's group-nodes.", NAME(n->address));
+    else if (!n->joined || !sync_record_has_witness(group_record(c), n->id))
+        buf_append_format(out, "%s has not been added to the group yet.", NAME(n->address));
+    else if (!n->reachable)
+        buf_append_format(out, "%s is not reachable.", NAME(n->address));
+    else if (!n->witness && !n->serves && !node_is(node_find(c, n->id), NODE_NOFAILOVER))
+        buf_append_format(out, "%s is not in sync with the master yet.", NAME(n->address));
+}
+
+static void explain_group(const struct cluster *c, struct buf *out)
+{
+    struct buf mistake = {0};
+    struct group_report r;
+
+    if (membership_has_ended(c, c->myself)) {
+        buf_append_str(out, "This node is not in group-nodes, and has been removed from the group. It can be stopped.");
+        return;
+    }
+    group_report(c, &r);
+    explain_outage(c, &r, out);
+    for (unsigned i = 0; i < c->config.group.node_count && mistake.size == 0; i++)
+        explain_mistake(c, &c->group->contacts[i], &mistake);
+    if (out->size > 0 && mistake.size > 0) /* the mistake may be the reason for the outage */
+        buf_append_byte(out, ' ');
+    buf_append_slice(out, buf_slice(&mistake));
+    buf_free(&mistake);
+    if (out->size == 0)
+        name_silent(c, out);
+    for (unsigned i = 0; i < r.node_count && out->size == 0; i++)
+        explain_node(c, &r.nodes[i], out);
+    if (out->size == 0 && group_record(c)->witness_count > c->config.group.node_count)
+        buf_append_str(out, "The master has not removed a former node from the group yet.");
+}
+
+void waiting_update(struct cluster *c)
+{
+    struct group_core *g = c->group;
+    struct buf text = {0};
+
+    if (g->kind != GROUP_KIND_NEW)
+        explain_group(c, &text);
+    else
+        explain(c, founding_obstacle(c), &text);
+    if (g->kind == GROUP_KIND_NEW && text.size == 0)
+        buf_append_str(&text, "The group is being founded.");
+    buf_append_byte(&text, '\0');
+    if (strncmp(g->waiting_for, (const char *)text.data, sizeof g->waiting_for - 1) != 0) {
+        snprintf(g->waiting_for, sizeof g->waiting_for, "%s", (const char *)text.data);
+        g->log_at = c->now + LOG_AFTER_MS;
+    }
+    buf_free(&text);
+    if (g->log_at == 0 || c->now < g->log_at)
+        return;
+    g->log_at = 0;
+    if (g->waiting_for[0] != '\0')
+        action_log(c, LOG_WARNING, "The group is waiting. %s", g->waiting_for);
+    else
+        action_log(c, LOG_NOTICE, "The group is complete");
+}

@@ -1,0 +1,56 @@
+/*
+ * group_config.h - the directives of a replica group, as the core takes them (docs/internals/groups.md).
+ */
+#ifndef CAIRN_CLUSTER_MODEL_GROUP_CONFIG_H
+#define CAIRN_CLUSTER_MODEL_GROUP_CONFIG_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+/* The sizes of texts include the terminator. */
+enum {
+    GROUP_NODES_MIN = 3,
+    GROUP_NODES_MAX = 7,
+    GROUP_DATA_NODES_MIN = 2,
+    GROUP_NAME_SIZE = 65,
+    GROUP_HOST_SIZE = 256,
+    GROUP_ADDRESS_TEXT_SIZE = GROUP_HOST_SIZE + sizeof "[]:65535",
+    GROUP_SETTINGS = 32,
+};
+
+/* One word of group-nodes: HOST:PORT or HOST:PORT@BUS-PORT. */
+struct group_address {
+    char host[GROUP_HOST_SIZE]; /* a name or an IP address, without brackets */
+    uint16_t port;              /* the TLS port if tls-cluster is on, and otherwise the plain one */
+    uint16_t bus_port;          /* 0: this node's cluster-port if that is set, and otherwise port + 10000 */
+    bool witness;               /* it is in group-witnesses */
+};
+
+/* What each node tells the others about its server. The core compares `databases`, and only carries the rest. */
+struct group_server {
+    uint32_t databases;
+    uint16_t proxy_port, tls_proxy_port, sentinel_port, tls_sentinel_port;
+    uint16_t settings[GROUP_SETTINGS]; /* digests of settings that should be the same on all nodes */
+};
+
+/* CLUSTER_EVENT_CONFIG may change everything but the name. */
+struct group_config {
+    char name[GROUP_NAME_SIZE]; /* "": this node is in a cluster, not in a group */
+    bool bootstrap;
+    unsigned node_count;
+    struct group_address nodes[GROUP_NODES_MAX];
+    struct group_server server;
+};
+
+/* Sets `nodes` from the values of group-nodes and group-witnesses. ERR_INVALID comes with a text that names the directive and the word. */
+enum err group_config_parse(const char *nodes, const char *witnesses, struct group_config *config) WARN_UNUSED;
+
+/* Whether nodes.conf can hold this host. */
+bool group_host_valid(const char *host);
+
+/* Writes HOST:PORT, with brackets around an IPv6 address. Returns `out`. */
+const char *group_address_text(const struct group_address *address, char out[GROUP_ADDRESS_TEXT_SIZE]);
+
+#endif
