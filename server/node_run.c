@@ -23,6 +23,7 @@
 #include "server/ports.h"
 #include "server/replication/repl.h"
 #include "server/script/script.h"
+#include "server/sentinel/sentinel.h"
 #include "server/snapshot/archiver.h"
 #include "server/start_settings.h"
 
@@ -185,6 +186,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     struct main_loop m = {0};
     struct workers *workers = NULL;
     struct http *http = NULL;
+    struct sentinel *sentinel = NULL;
     enum err e;
 
     m.recovery = (struct recovery){.options = o, .ready = ready, .context = context};
@@ -196,6 +198,8 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         e = ports_open(m.ports, workers);
     if (e == OK)
         e = http_open(n, workers, &http);
+    if (e == OK)
+        e = sentinel_open(n, &sentinel);
     if (e == OK) {
         listening(context);
         if (!node_loading(n, NULL))
@@ -217,6 +221,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     }
     commit_gate_stop(n->commit_gate);
     http_stop(http);
+    sentinel_close(sentinel);
     n->wake = NULL;
     recall_for_good(node_set(n));
     scripts_stop(n, (atomic_load(&n->shutdown) & SHUTDOWN_NOSAVE) != 0);

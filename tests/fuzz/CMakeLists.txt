@@ -35,6 +35,7 @@ fuzzer(dialect SOURCES fuzz_dialect.c ../../server/replication/wire/dialect_span
 fuzzer(lzf SOURCES fuzz_lzf.c USES persistence_rdb)
 fuzzer(hyperloglog SOURCES fuzz_hyperloglog.c USES engine_type)
 fuzzer(element_order SOURCES fuzz_element_order.c USES engine_type)
+fuzzer(sentinel SOURCES fuzz_sentinel.c USES server_sentinel)
 fuzzer(users SOURCES fuzz_users.c USES server_whole)
 fuzzer(http SOURCES fuzz_http.c ../../server/http/fields.c ../../server/http/text.c USES base)
 fuzzer(cluster_cursor SOURCES fuzz_cluster_cursor.c ../../server/cmd/cluster/cluster_cursor.c USES base)

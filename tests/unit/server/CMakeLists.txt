@@ -20,6 +20,7 @@ unit_test(copy_rules SOURCES test_copy_rules.c ${CMAKE_SOURCE_DIR}/server/replic
 unit_test(sync_peers SOURCES test_sync_peers.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_peers.c USES cluster)
 unit_test(sync_pair SOURCES test_sync_pair.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_pair.c USES cluster)
 unit_test(tls_pipe SOURCES test_tls_pipe.c USES server_whole)
+unit_test(sentinel SOURCES test_sentinel.c USES server_sentinel)
 unit_test(supervise SOURCES test_supervise.c ${CMAKE_SOURCE_DIR}/server/supervise.c USES base)
 unit_test(files SOURCES test_files.c ${CMAKE_SOURCE_DIR}/server/files.c USES base)
 unit_test(map_board SOURCES test_map_board.c ${CMAKE_SOURCE_DIR}/server/cluster/map_board.c USES cluster)
