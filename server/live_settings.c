@@ -18,6 +18,7 @@
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
 #include "server/files.h"
+#include "server/group/group_settings.h"
 #include "server/lifecycle.h"
 #include "server/memory_split.h"
 #include "server/memory_watch.h"
@@ -346,4 +347,5 @@ void settings_watch(struct node *n, struct config *c)
     node_add_tick(n, memory_tick, n);
     for (size_t i = 0; i < sizeof table / sizeof *table; i++)
         config_on_change(c, table[i].name, table[i].stage, table[i].fn, n);
+    group_settings_watch(c, cluster, n);
 }

@@ -36,6 +36,10 @@
 #include "server/cluster/cluster_info.h"
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
+#include "server/group/group_folder.h"
+#include "server/group/group_gate.h"
+#include "server/group/group_info.h"
+#include "server/group/group_service.h"
 #include "server/import/import.h"
 #include "server/integrity/integrity.h"
 #include "server/lifecycle.h"
@@ -184,9 +188,13 @@ static enum err open_cluster(struct node *n, const struct options *o)
     struct buf source = {0};
 
     options_cluster(n->config, &cluster.config);
+    if (node_is_group(n))
+        n->group = group_service_new(n, &cluster);
     TRY(cluster_service_open(&cluster, &n->cluster_service));
     cluster_service_set_source(n->cluster_service, config_string(n->config, "bind-source-addr", &source));
     buf_free(&source);
+    if (node_is_group(n))
+        return group_folder_enter(n);
     n->moves = moves_new(n, n->cluster_service);
     return OK;
 }
@@ -199,7 +207,7 @@ enum err node_recover(struct node *n, const struct options *o)
     TRY(recover(n));
     config_hold(n->config); /* CONFIG SET works during loading: an earlier one is read here, and a later one finds these parts */
     scripts_configure(n);
-    e = n->cluster ? open_cluster(n, o) : OK;
+    e = node_has_bus(n) ? open_cluster(n, o) : OK;
     n->is_recovered = e == OK;
     config_release(n->config);
     return e;
@@ -235,6 +243,15 @@ static void remotes_on_tick(void *context, msec_t now_ms)
 {
     (void)now_ms;
     remotes_tick(context);
+}
+
+static enum err prepare_group(struct node *n)
+{
+    if (!node_is_group(n))
+        return group_folder_leave(n);
+    node_add_admit(n, group_gate_admit, n);
+    watch_section_add(n->watch, "group", group_info_write, n);
+    return OK;
 }
 
 enum err node_prepare(const struct options *o, struct node **out)
@@ -279,8 +296,8 @@ enum err node_prepare(const struct options *o, struct node **out)
     if ((e = options_registry(n->config, &n->registry)) != OK)
         goto fail;
     n->stats = stats_new(registry_count(n->registry));
-    if ((e = lock_directory(n)) != OK || (e = import_prepare(n, &n->import)) != OK ||
-        (e = open_data(n, o)) != OK ||
+    if ((e = lock_directory(n)) != OK || (e = group_folder_check(n->config, n->dir)) != OK ||
+        (e = import_prepare(n, &n->import)) != OK || (e = open_data(n, o)) != OK ||
         (e = pool_new(n, o->pool_threads, &n->pool)) != OK)
         goto fail;
     if ((e = libraries_open(n)) != OK)
@@ -297,7 +314,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     n->pubsub = pubsub_new(n);
     watch_gauge_add(n->watch, "migrate_cached_sockets", remotes_gauge, n->remotes);
     cluster_info_add(n->watch, n);
-    if ((e = repl_open(n, n->log_lossless, &n->repl)) != OK || (e = origin_check(n)) != OK)
+    if ((e = prepare_group(n)) != OK || (e = repl_open(n, n->log_lossless, &n->repl)) != OK || (e = origin_check(n)) != OK)
         goto fail;
     n->integrity = integrity_new(n);
     n->snapshots = snapshots_new(n);
@@ -321,6 +338,7 @@ bool node_close(struct node *n, bool drain)
     watch_free(n->watch);
     moves_stop(n->moves);
     cluster_service_close(n->cluster_service);
+    group_service_free(n->group);
     moves_free(n->moves);
     integrity_free(n->integrity);
     archiver_free(n->archiver);

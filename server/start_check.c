@@ -16,7 +16,9 @@
 
 #include "base/folder.h"
 #include "server/acl/acl.h"
+#include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
+#include "server/group/group_folder.h"
 #include "server/http/certificates.h"
 #include "server/http/http.h"
 #include "server/import/import.h"
@@ -159,6 +161,7 @@ static enum err check_ports(const struct options *o)
         options_cluster(o->config, &cluster);
         if (cluster.tls_cluster && cluster.tls_port == 0)
             return err_set(ERR_INVALID, "tls-cluster needs a tls-port, from which the bus port is derived");
+        TRY(cluster_service_check_file(&cluster, o->cluster_config_file));
         TRY(check_port(&s, o, "cluster-port", cluster_bus_port(&cluster), true));
     }
     e = metrics.port != 0 ? check_address(&s, metrics, config_string(o->config, "metrics-bind", &address), 0) : OK;
@@ -197,6 +200,7 @@ static enum err check_in_data_folder(const struct options *o)
         TRY(check_unix_socket(o));
     TRY(options_registry(o->config, &registry));
     registry_free(registry);
+    TRY(group_folder_check(o->config, o->dir));
     TRY(acl_check_settings(o->config));
     TRY(import_check_settings(o->config, o->dir));
     TRY(check_certificates(o));

@@ -14,6 +14,7 @@
 #include "server/cmd/tables.h"
 #include "server/conf/config.h"
 #include "server/conf/group_directives.h"
+#include "server/group/group_settings.h"
 #include "server/memory_split.h"
 #include "server/run/registry.h"
 
@@ -155,6 +156,7 @@ void options_cluster(struct config *c, struct cluster_config *out)
     out->replica_no_failover = config_bool(c, "cluster-replica-no-failover");
     out->allow_reads_when_down = config_bool(c, "cluster-allow-reads-when-down");
     out->allow_pubsubshard_when_down = config_bool(c, "cluster-allow-pubsubshard-when-down");
+    group_settings_read(c, &out->group);
     out->lazy_setslot = options_fsync(c) != WAL_FSYNC_ALWAYS;
 }
 

@@ -80,7 +80,7 @@ void cluster_obey_subscribers(struct cluster_service *s)
 
     struct cluster_map *map;
 
-    if (p == NULL || (!pubsub_has_listeners(p, CHANNEL_SHARD) && !tracking_has_keys(p)))
+    if (p == NULL || !node_is_cluster(s->node) || (!pubsub_has_listeners(p, CHANNEL_SHARD) && !tracking_has_keys(p)))
         return;
     map = (struct cluster_map *)map_enter(s->board);
     pubsub_slots_gone(p, cluster_obey_is_elsewhere, map);
@@ -101,7 +101,7 @@ static void record_slots(struct cluster_service *s, const struct cluster_map *ma
     uint64_t epoch = 0;
     unsigned slot = 0;
 
-    if (node_snapshots(s->node) == NULL)
+    if (node_snapshots(s->node) == NULL || !node_is_cluster(s->node)) /* the archive of a group has no slots */
         return;
     while (slot < SLOTS && map->owner[slot] != map->myself)
         slot++;
@@ -121,7 +121,7 @@ static void update_replication(struct cluster_service *s, const struct cluster_m
     for (unsigned slot = 0; slot < SLOTS && map->replica && !map->changed_shard && figures.keys == 0; slot++)
         if (routing_in_my_shard(map, (slot_t)slot))
             set_slot_figures(node_set(s->node), 0, (slot_t)slot, &figures);
-    view.has_keys_of_shard = figures.keys > 0;
+    view.has_keys_of_shard = node_is_group(s->node) ? map->replica && repl_key_count(s->repl) > 0 : figures.keys > 0;
     view.master_has_failed = map->my_master != ROUTING_NOBODY && map->nodes[map->my_master].failed;
     repl_set_cluster_view(s->repl, &view);
 }

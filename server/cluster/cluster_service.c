@@ -59,7 +59,7 @@ static void save_ledger(struct cluster_service *s, const struct cluster_actions 
     for (size_t i = 0; i < todo->count; i++)
         if (todo->list[i].type == CLUSTER_SYNC)
             atomic_store(&s->sync_state, todo->list[i].view->state);
-    if (s->repl == NULL)
+    if (s->repl == NULL || !node_is_cluster(s->node))
         return;
     repl_ledger_set_shard(s->repl, report_my_shard_id(s->core));
     if (ledger_versions(s->core).latest == ledger_versions(s->core).saved || node_is_replica(s->node) ||
@@ -85,6 +85,8 @@ static struct cluster_actions step_core(struct cluster_service *s, const struct 
     pthread_mutex_unlock(&s->core_lock);
     save_ledger(s, &todo);
     cluster_obey(s, &todo);
+    if (s->observer != NULL)
+        s->observer(s->observer_context, s->core);
     return todo;
 }
 
@@ -252,7 +254,7 @@ static void redirect_blocked(struct cluster_service *s)
     struct waiting *w = node_waiting(s->node);
     struct cluster_map *map;
 
-    if (!waiting_any(w))
+    if (!node_is_cluster(s->node) || !waiting_any(w))
         return;
     map = (struct cluster_map *)map_enter(s->board);
     waiting_reroute(w, is_gone, map);

@@ -22,6 +22,8 @@ struct gate;
 struct slot_drop;
 struct tls_context;
 
+typedef void cluster_service_reader(void *context, struct cluster *core);
+
 struct cluster_service_options {
     struct node *node;
     struct cluster_config config;
@@ -30,6 +32,12 @@ struct cluster_service_options {
     const char *const *addresses; /* bind, as in bus.h */
     size_t address_count;
     uint64_t send_buffer_max; /* cluster-link-sendbuf-limit */
+
+    /* Only for a replica group (server/group) */
+    bool has_data;                                          /* as in struct cluster_options */
+    enum err (*route)(void *service, const struct gate *g); /* replaces route_gate */
+    cluster_service_reader *observer;                       /* called under the lock, after the actions of every step */
+    void *observer_context;
 };
 
 /*
@@ -37,6 +45,9 @@ struct cluster_service_options {
  * ERR_INVALID (keys in a database other than 0) with a text. Sets the node's route.
  */
 enum err cluster_service_open(const struct cluster_service_options *options, struct cluster_service **out) WARN_UNUSED;
+
+/* Whether the core would accept the nodes.conf at this path, if there is one. It changes nothing. */
+enum err cluster_service_check_file(const struct cluster_config *config, const char *path) WARN_UNUSED;
 
 /* After the data is loaded: joins the bus. */
 void cluster_service_start(struct cluster_service *s);
@@ -66,7 +77,6 @@ bool cluster_service_step_if(struct cluster_service *s, cluster_service_guard *g
                              const struct cluster_event *event);
 
 /* Calls read under the lock; it may step the core itself. Inside a transaction it gets only the core's lock, and must only read. */
-typedef void cluster_service_reader(void *context, struct cluster *core);
 void cluster_service_read(struct cluster_service *s, cluster_service_reader *read, void *context);
 
 /* The routing snapshot: see map_board.h. */

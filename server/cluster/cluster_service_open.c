@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "engine/set/set.h"
 #include "engine/set/slot/journal.h"
+#include "persistence/atomic_file.h"
 #include "persistence/control.h"
 #include "persistence/state_file.h"
 #include "persistence/vfs.h"
@@ -119,13 +120,16 @@ static uint64_t count_keys(void *context, slot_t slot)
 
 static enum err core_open(struct cluster_service *s, const struct cluster_service_options *options)
 {
-    struct cluster_options core = {.config = options->config, .keys = {count_keys, s}, .replication = s->repl != NULL};
+    struct cluster_options core = {.config = options->config, .has_data = options->has_data, .replication = s->repl != NULL};
     struct buf conf = {0};
     bool noted = false;
     enum err e;
 
+    if (node_is_cluster(s->node)) /* the slots of a group never move */
+        core.keys = (struct cluster_keys){count_keys, s};
     core.copy_id = control_get(wal_control(node_wal(s->node))).copy_id;
-    core.no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0; /* an import is not logged */
+    /* An import is not logged. */
+    core.no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0 && !options->has_data;
     if (s->repl != NULL)
         TRY(repl_ledger_read(s->repl));
     s->file = state_file_new(vfs_posix(), s->dir, s->config_file);
@@ -141,6 +145,19 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
     }
     buf_free(&conf);
     return e == OK && cluster_found_other_copy(s->core) ? origin_note_loss(s->node) : e; /* before nodes.conf forgets the old copy */
+}
+
+enum err cluster_service_check_file(const struct cluster_config *config, const char *path)
+{
+    struct cluster *core = NULL;
+    struct buf conf = {0};
+    enum err e = atomic_file_read(vfs_posix(), path[0] == '/' ? "/" : ".", path, NODES_CONF_BYTES_MAX, &conf);
+
+    if (e == OK)
+        e = cluster_new(&(struct cluster_options){.config = *config, .nodes_conf = buf_slice(&conf), .replication = true}, &core);
+    cluster_free(core);
+    buf_free(&conf);
+    return e == OK || e == ERR_NOT_FOUND ? OK : err_context(e, "%s", path);
 }
 
 static void init_lock(struct cluster_service *s)
@@ -178,6 +195,8 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
 
     s->node = options->node;
     s->repl = node_replication(options->node);
+    s->observer = options->observer;
+    s->observer_context = options->observer_context;
     place_file(s, options);
     s->lock_fd = -1;
     s->wall_start_ms = clock_steady_ms();
@@ -185,7 +204,7 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
     atomic_init(&s->writes_until_ms, INT64_MAX);
     s->board = map_board_new();
     init_lock(s);
-    for (unsigned db = 1; db < node_databases(s->node) && e == OK; db++)
+    for (unsigned db = 1; db < node_databases(s->node) && node_is_cluster(s->node) && e == OK; db++)
         if (set_keys(node_set(s->node), db) > 0)
             e = err_set(ERR_INVALID,
                         "database %u holds keys, but a cluster node has only database 0. Start with cluster-enabled no, "
@@ -198,13 +217,13 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
     s->drop = slot_drop_new(&(struct slot_drop_options){
         .set = node_set(s->node), .journal = node_journal(s->node), .dropped = on_dropped, .forbidden = is_replica, .context = s});
     s->hold = write_hold_new(s->node, cluster_service_on_held, s);
-    if (cluster_data_lost(s->core))
+    if (cluster_data_lost(s->core) && node_is_cluster(s->node)) /* in a group, the core says what it waits for */
         log_event(LOG_WARNING,
                   "data_lost: the data in %s does not match the cluster configuration in %s. This master serves no keys "
                   "until a replica has taken over. To serve the remaining data instead, send it CLUSTER FAILOVER TAKEOVER",
                   node_dir(s->node), s->config_file);
     cluster_obey_publish(s);
-    node_set_route(s->node, route_gate, s);
+    node_set_route(s->node, options->route != NULL ? options->route : route_gate, s);
     node_set_exec_guard(s->node, guard_exec, s);
     *out = s;
     return OK;

@@ -18,6 +18,8 @@ struct cluster_service {
     struct slot_drop *drop;
     struct write_hold *hold;
     struct cluster_migration migration;
+    cluster_service_reader *observer; /* may be NULL */
+    void *observer_context;
     struct repl *repl; /* NULL: this node cannot replicate */
     char *dir, *config_file;
     struct state_file *file; /* nodes.conf */

@@ -107,6 +107,12 @@ unsigned route_client(const struct session *s)
     return (s->tls ? ANNOUNCE_TLS : 0u) | (s->ipv6 ? ANNOUNCE_IPV6 : 0u);
 }
 
+bool route_must_wait(const struct cluster_service *service, const struct gate *g)
+{
+    return cluster_service_writes_held(service) && g->txn != NULL && txn_can_restart(g->txn) &&
+           writes(g, node_is_replica(g->session->node));
+}
+
 enum err route_gate(void *context, const struct gate *g)
 {
     struct cluster_service *service = context;
@@ -128,8 +134,8 @@ enum err route_gate(void *context, const struct gate *g)
         return OK;
     if (repl_data_lost(node_replication(g->session->node))) /* also with cluster-allow-reads-when-down */
         return gate_refuse(g, "CLUSTERDOWN This master has lost data and waits for a replica to take over");
-    if (request.write && g->txn != NULL && txn_can_restart(g->txn) && cluster_service_writes_held(service))
-        return ERR_BUSY; /* it came past the pause: it is run again, and waits there. The pause waits for a script that has written */
+    if (request.write && route_must_wait(service, g))
+        return ERR_BUSY;
     has_right = g->session->in_script && g->txn != NULL && !request.migrate &&
                 slot_right_covers(g->right, g->slots, g->slot_count, request.write);
     if (has_right && !(request.write && txn_can_restart(g->txn))) /* the first write is routed: the script may have run for long */

@@ -10,6 +10,9 @@
 /* A node_gate; context is the struct cluster_service. */
 enum err route_gate(void *context, const struct gate *g);
 
+/* Whether this write got past the pause of a planned failover. It must run again and wait there, unless it is a script that has written. */
+bool route_must_wait(const struct cluster_service *service, const struct gate *g);
+
 /* How the session is connected: bits of enum announce_client. */
 unsigned route_client(const struct session *s);
 

@@ -89,7 +89,7 @@ room(server_cmd
         admin/debug_keys.c
         admin/digest.c
     USES base engine_key engine_set engine_type persistence_rdb server_run server_net server_acl server_pubsub server_script
-        server_integrity server_replication server_snapshot server_cluster server_migration
+        server_integrity server_replication server_snapshot server_cluster server_group server_migration
     LIBRARIES PkgConfig::OPENSSL)
 
 # Every cmd_SUBJECT.c defines cmd_SUBJECT_table, or the server does not link. COMMAND and INFO list the commands in the order of the tables,

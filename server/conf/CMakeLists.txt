@@ -1,5 +1,5 @@
 room(server_conf
     SOURCES directives.c shape.c config.c help.c text.c redis_conf.c command_line.c
             toml_syntax.c toml.c rewrite.c user_file.c report.c modules.c secret.c group_directives.c
-    USES base persistence
+    USES base persistence cluster
     LIBRARIES Threads::Threads)

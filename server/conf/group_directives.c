@@ -3,17 +3,11 @@
  */
 #include "server/conf/group_directives.h"
 
-#include <arpa/inet.h>
-#include <ctype.h>
-#include <stdio.h>
-
-#include "base/check.h"
-#include "base/num.h"
+#include "cluster/model/group_config.h"
 #include "server/conf/config_priv.h"
+#include "server/conf/shape.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
-
-enum { BUS_PORT_OFFSET = 10000 };
 
 /* ---- Values ---- */
 
@@ -23,86 +17,21 @@ enum err group_directives_shape_name(struct slice old, char *const *words, size_
 
     (void)old;
     (void)count;
-    if (size > GROUP_NAME_BYTES_MAX || strspn(words[0], NAME_CHARACTERS) != size)
-        return err_set(ERR_INVALID, "the name may have up to %d letters, digits, dots, hyphens and underscores", GROUP_NAME_BYTES_MAX);
+    if (size >= GROUP_NAME_SIZE || strspn(words[0], NAME_CHARACTERS) != size)
+        return err_set(ERR_INVALID, "the name may have up to %d letters, digits, dots, hyphens and underscores", GROUP_NAME_SIZE - 1);
     *number = size > 0;
     buf_append_str(text, words[0]);
     return OK;
 }
 
-static bool parse_address(const char *word, struct group_list_entry *out)
-{
-    const char *colon = strrchr(word, ':');
-    const size_t size = colon != NULL ? (size_t)(colon - word) : 0;
-    struct in6_addr ipv6;
-    int64_t port;
-
-    if (size == 0 || size > GROUP_LIST_HOST_MAX || !num_parse_i64(slice_str(colon + 1), &port) || port < 1 || port > UINT16_MAX)
-        return false;
-    *out = (struct group_list_entry){.port = (uint16_t)port};
-    for (size_t i = 0; i < size; i++)
-        out->host[i] = (char)tolower((unsigned char)word[i]);
-    if (word[0] != '[' || word[size - 1] != ']')
-        return strspn(out->host, NAME_CHARACTERS) == size;
-    out->host[size - 1] = '\0';
-    return inet_pton(AF_INET6, out->host + 1, &ipv6) == 1 && inet_ntop(AF_INET6, &ipv6, out->host, sizeof out->host) != NULL;
-}
-
-static bool contains(const struct group_list *list, const struct group_list_entry *entry)
-{
-    for (size_t i = 0; i < list->count; i++)
-        if (list->entries[i].port == entry->port && strcmp(list->entries[i].host, entry->host) == 0)
-            return true;
-    return false;
-}
-
-static enum err parse_list(char *const *words, size_t count, struct group_list *list)
-{
-    list->count = 0;
-    if (count == 1 && words[0][0] == '\0')
-        return OK;
-    if (count > GROUP_LIST_MAX)
-        return err_set(ERR_INVALID, "a group has at most %d nodes", GROUP_LIST_MAX);
-    for (size_t i = 0; i < count; i++) {
-        struct group_list_entry entry;
-
-        if (!parse_address(words[i], &entry))
-            return err_set(ERR_INVALID, "'%.100s' is neither HOST:PORT nor [IPV6]:PORT", words[i]);
-        if (strcmp(entry.host, "0.0.0.0") == 0 || strcmp(entry.host, "::") == 0)
-            return err_set(ERR_INVALID, "%s is not an address that other nodes can connect to", words[i]);
-        if (contains(list, &entry))
-            return err_set(ERR_INVALID, "%s is listed twice", words[i]);
-        list->entries[list->count++] = entry;
-    }
-    return OK;
-}
-
-void group_directives_print_address(struct buf *out, const char *host, unsigned port)
-{
-    buf_append_format(out, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
-}
-
+/* The two lists depend on each other, so their words are checked when both are known. */
 enum err group_directives_shape_list(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
 {
-    struct group_list list;
-
     (void)old;
-    TRY(parse_list(words, count, &list));
-    for (size_t i = 0; i < list.count; i++) {
-        buf_append_str(text, i > 0 ? " " : "");
-        group_directives_print_address(text, list.entries[i].host, list.entries[i].port);
-    }
-    *number = (int64_t)list.count;
+    *number = count == 1 && words[0][0] == '\0' ? 0 : (int64_t)count;
+    for (int64_t i = 0; i < *number; i++)
+        shape_word(text, words[i]);
     return OK;
-}
-
-static void read_list(struct config *c, const char *directive, struct group_list *out)
-{
-    char **words;
-    const size_t count = config_words(c, directive, &words);
-
-    check(parse_list(words, count, out) == OK);
-    config_words_free(words, count);
 }
 
 bool group_directives_enabled(const struct config *c)
@@ -110,14 +39,14 @@ bool group_directives_enabled(const struct config *c)
     return config_bool(c, "group-name");
 }
 
-void group_directives_list(struct config *c, struct group_list *out)
+enum err group_directives_parse(struct config *c, struct group_config *out)
 {
-    struct group_list witnesses;
+    struct buf nodes = {0}, witnesses = {0};
+    const enum err e = group_config_parse(config_string(c, "group-nodes", &nodes), config_string(c, "group-witnesses", &witnesses), out);
 
-    read_list(c, "group-nodes", out);
-    read_list(c, "group-witnesses", &witnesses);
-    for (size_t i = 0; i < out->count; i++)
-        out->entries[i].witness = contains(&witnesses, &out->entries[i]);
+    buf_free(&nodes);
+    buf_free(&witnesses);
+    return e;
 }
 
 /* ---- Contradictions ---- */
@@ -134,22 +63,9 @@ static int data_nodes(const struct config *c)
 
 static enum err check_lists(struct config *c)
 {
-    struct group_list nodes, witnesses;
+    struct group_config group = {0};
 
-    read_list(c, "group-nodes", &nodes);
-    read_list(c, "group-witnesses", &witnesses);
-    if (nodes.count < GROUP_LIST_MIN)
-        return err_set(ERR_INVALID, "group-nodes must list %d to %d nodes on one line, but it lists %zu", GROUP_LIST_MIN, GROUP_LIST_MAX,
-                       nodes.count);
-    for (const struct group_list_entry *w = witnesses.entries; w < witnesses.entries + witnesses.count; w++)
-        if (!contains(&nodes, w))
-            return err_set(ERR_INVALID, "%s:%u is in group-witnesses, but not in group-nodes", w->host, w->port);
-    for (const struct group_list_entry *n = nodes.entries; n < nodes.entries + nodes.count; n++)
-        if (!is_changed(c, "cluster-port") && n->port > UINT16_MAX - BUS_PORT_OFFSET)
-            return err_set(ERR_INVALID, "the port of %s:%u in group-nodes is too high, because the bus uses that port plus %d", n->host,
-                           n->port, BUS_PORT_OFFSET);
-    if (data_nodes(c) < 2)
-        return err_set(ERR_INVALID, "group-witnesses must leave at least two nodes that hold data");
+    TRY(group_directives_parse(c, &group));
     if (config_is_set(c, "sync-min-copies") && config_int(c, "sync-min-copies") > data_nodes(c))
         return err_set(ERR_INVALID, "sync-min-copies is %d, but only %d nodes of group-nodes hold data",
                        (int)config_int(c, "sync-min-copies"), data_nodes(c));
@@ -201,13 +117,13 @@ static enum err check_can_join(struct config *c)
     const bool tls = config_bool(c, "tls-cluster");
     const char *announced = tls ? "cluster-announce-tls-port" : "cluster-announce-port";
     const char *directive = is_changed(c, announced) ? announced : tls ? "tls-port" : "port";
-    struct group_list nodes;
+    struct group_config group = {0};
 
     if (is_changed(c, "requirepass") && !is_changed(c, "masterauth"))
         return err_set(ERR_INVALID, "requirepass needs masterauth in a replica group, because the nodes log in to each other");
-    read_list(c, "group-nodes", &nodes);
-    for (size_t i = 0; i < nodes.count; i++)
-        if (nodes.entries[i].port == config_int(c, directive))
+    TRY(group_directives_parse(c, &group));
+    for (size_t i = 0; i < group.node_count; i++)
+        if (group.nodes[i].port == config_int(c, directive))
             return OK;
     return err_set(ERR_INVALID, "group-nodes does not list this node: no entry has its %s, %d (tls-cluster is %s)", directive,
                    (int)config_int(c, directive), tls ? "yes" : "no");

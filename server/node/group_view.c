@@ -99,7 +99,7 @@ void group_view_publish(struct node *n, const struct group_view *view)
     if (memcmp((const uint8_t *)&b->view, (const uint8_t *)view, sizeof *view) != 0) {
         memcpy(&b->view, view, sizeof *view);
         atomic_store(&b->own_term, group_view_serving_master(view) != NULL && view->master == view->myself ? view->term : 0);
-        atomic_store(&n->witness, view->myself != GROUP_VIEW_NOBODY && view->nodes[view->myself].witness);
+        atomic_store(&n->witness, view->is_witness);
         for (size_t i = 0; i < b->listener_count; i++)
             b->listeners[i].call(b->listeners[i].context, &b->view);
     }

@@ -32,6 +32,7 @@ struct group_view_node {
     uint16_t port, tls_port;         /* for these and the next four, 0 means closed or not known */
     uint16_t proxy_port, tls_proxy_port;
     uint16_t sentinel_port, tls_sentinel_port;
+    bool joined;                 /* it belongs to this group */
     bool witness;                /* it holds no data */
     bool reachable;              /* it has joined the group and is not suspected; always true for this node */
     bool connected;              /* the bus link to it is up; likewise */
@@ -48,10 +49,13 @@ struct group_view {
     char name[GROUP_VIEW_NAME_SIZE];
     char id[GROUP_VIEW_ID_SIZE]; /* "" until this node has founded or joined the group */
     uint64_t term;               /* of the master */
+    uint64_t failovers;          /* the changes of the master that this node has seen since its start */
     msec_t node_timeout_ms;
     int myself;        /* an index of `nodes`, or GROUP_VIEW_NOBODY */
     int master;        /* likewise: the last known master, even if it has failed. See its `serves` */
     unsigned quorum;   /* the size of a majority */
+    bool is_witness;   /* this node has joined as one */
+    bool failing_over; /* this master is handing over its role */
     bool has_majority; /* this node reaches that many, itself included */
     bool ports_open;   /* the proxy and Sentinel ports should listen: there is a majority, and a master served within two node timeouts */
     char waiting_for[GROUP_VIEW_TEXT_SIZE]; /* a sentence for the operator; "" if nothing is missing */

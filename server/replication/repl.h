@@ -46,6 +46,15 @@ void repl_promote(struct repl *r);
 
 /* ---- What the commands need ---- */
 
+struct failover_words {
+    bool abort, force, has_target, has_timeout;
+    char host[256];
+    int64_t port, timeout_ms;
+};
+
+/* Reads the arguments of FAILOVER into a zeroed struct. */
+enum err repl_failover_parse(struct call *c, struct failover_words *f) WARN_UNUSED;
+
 enum err repl_psync(struct repl *r, struct call *c);    /* PSYNC id offset [FAILOVER], SYNC */
 enum err repl_failover(struct repl *r, struct call *c); /* FAILOVER ... */
 bool repl_is_failing_over(const struct repl *r);        /* that command is in progress; any thread */

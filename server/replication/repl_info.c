@@ -25,7 +25,7 @@ void repl_info(void *context, struct buf *out)
 
     wal_history(r->wal, &h);
     wal_figures(r->wal, &w);
-    REPL_LINE(out, "role:%s", replica ? "slave" : "master");
+    REPL_LINE(out, "role:%s", replica ? "slave" : node_is_witness(r->node) ? "witness" : "master");
     if (replica)
         repl_replica_info(r, now, out);
     repl_master_info(r, now, out);

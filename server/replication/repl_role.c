@@ -20,6 +20,7 @@
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
+#include "server/node/group_view.h"
 #include "server/replication/repl_priv.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
@@ -253,8 +254,12 @@ void repl_promote(struct repl *r)
 const char *repl_failover_name(const struct repl *r)
 {
     static const char *const names[] = {"no-failover", "waiting-for-sync", "failover-in-progress"};
+    struct group_view group;
 
-    return names[atomic_load(&r->role.failover_state)];
+    if (!node_is_group(r->node))
+        return names[atomic_load(&r->role.failover_state)];
+    group_view_get(r->node, &group);
+    return names[group.failing_over ? FAILOVER_RUNS : FAILOVER_NONE];
 }
 
 bool repl_is_failing_over(const struct repl *r)
@@ -273,13 +278,7 @@ static bool is_target(struct repl *r, const struct replica *p)
     return r->failover->port == 0 || (port == r->failover->port && strcmp(ip, r->failover->host) == 0);
 }
 
-struct failover_words {
-    bool abort, force, has_target, has_timeout;
-    char host[REPL_HOST_MAX];
-    int64_t port, timeout_ms;
-};
-
-static enum err failover_parse(struct call *c, struct failover_words *f)
+enum err repl_failover_parse(struct call *c, struct failover_words *f)
 {
     for (size_t i = 1; i < c->argc; i++) {
         if (slice_is(c->argv[i], "abort") && c->argc == 2) {
@@ -364,7 +363,7 @@ enum err repl_failover(struct repl *r, struct call *c)
 
     if (node_has_bus(r->node))
         return reply_error(c, "ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.");
-    TRY(failover_parse(c, &f));
+    TRY(repl_failover_parse(c, &f));
     pthread_mutex_lock(&r->role.lock);
     if (f.abort) {
         if (atomic_load(&r->role.failover_state) == FAILOVER_NONE) {

@@ -116,6 +116,7 @@ static const struct {
     {"errorstats", "Errorstats", BY_DEFAULT, errorstats},
     {"latencystats", "Latencystats", WITH_ALL, latencystats},
     {"cluster", "Cluster", BY_DEFAULT, info_cluster},
+    {"group", "Group", BY_DEFAULT, NULL},
     {"keyspace", "Keyspace", BY_DEFAULT, info_keyspace},
     {"archive", "Archive", BY_DEFAULT, NULL},
     {"backup", "Backup", BY_DEFAULT, NULL},
@@ -143,7 +144,7 @@ void info_text(struct node *n, const struct slice *wanted, size_t count, struct 
     size_t begin = out->size;
 
     for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
-        if (!is_wanted(i, wanted, count))
+        if (!is_wanted(i, wanted, count) || (strcmp(sections[i].name, "group") == 0 && !node_is_group(n)))
             continue;
         if (out->size > begin)
             buf_append_str(out, "\r\n");

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "server/cmd/common/args.h"
+#include "server/group/group_service.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 #include "server/run/command.h"
@@ -25,7 +26,7 @@ static enum err role(struct call *c) /* ROLE */
 
 static enum err failover(struct call *c) /* FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms] */
 {
-    return repl_failover(node_replication(c->node), c);
+    return node_is_group(c->node) ? group_service_failover(c) : repl_failover(node_replication(c->node), c);
 }
 
 static enum err replicaof(struct call *c) /* REPLICAOF host port | NO ONE */

@@ -327,7 +327,7 @@ enum err repl_role(struct repl *r, struct call *c)
     if (node_is_replica(r->node))
         return role_replica(r, c);
     (void)reply_array(c, 3);
-    (void)reply_bulk_str(c, "master");
+    (void)reply_bulk_str(c, node_is_witness(r->node) ? "witness" : "master");
     (void)reply_int(c, (int64_t)wal_tail(r->wal));
     pthread_mutex_lock(&r->list.lock);
     for (struct replica *p = r->list.replicas; p != NULL; p = p->next)

@@ -20,6 +20,7 @@
 #include "engine/set/txn/recall.h"
 #include "server/conf/config.h"
 #include "server/net/login.h"
+#include "server/node/group_view.h"
 #include "server/replication/replica/full_sync_receive.h"
 #include "server/replication/replica/repl_rewind.h"
 #include "server/replication/replica/replica_priv.h"
@@ -58,6 +59,18 @@ static bool takes_files(struct repl *r)
     return atomic_load(&r->settings.copy_files) && receive_wanted(r->replica->receive);
 }
 
+/* A node of a group may connect from another address than the one under which it is listed. */
+static void announced_host(struct node *n, struct buf *out)
+{
+    struct group_view group;
+
+    if (config_string(node_config(n), "replica-announce-ip", out)[0] != '\0' || !node_is_group(n))
+        return;
+    group_view_get(n, &group);
+    if (group.myself != GROUP_VIEW_NOBODY && strlen(group.nodes[group.myself].host) < REPL_IP_MAX)
+        buf_append(out, group.nodes[group.myself].host, strlen(group.nodes[group.myself].host) + 1);
+}
+
 static enum err introduce(struct repl_wire *w, struct buf *request)
 {
     struct node *n = w->repl->node;
@@ -74,7 +87,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     e = repl_wire_ask(w, request, &line);   /* an error is an older primary: it goes without */
     if (e == OK && slice_starts(line, "-NOPERM")) /* the same answer to every ACK would land in the stream */
         return refused("REPLCONF", line);
-    config_string(node_config(n), "replica-announce-ip", &ip);
+    announced_host(n, &ip);
     if (e == OK && ip.size > 0 && ip.data[0] != '\0') {
         WORDS_STR(request, "REPLCONF", "ip-address", (char *)ip.data);
         e = repl_wire_ask(w, request, &line);
