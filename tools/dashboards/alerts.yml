@@ -237,3 +237,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has taken its master's place"
           runbook: docs/monitoring.md#cairnfailover
+
+      - alert: CairnGroupDown
+        expr: max by (cluster) (cairn_group_state) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The replica group {{ $labels.cluster }} has no serving master"
+          runbook: docs/monitoring.md#cairngroupdown
+
+      - alert: CairnGroupIncomplete
+        expr: min by (cluster) (cairn_group_complete) == 0 and max by (cluster) (cairn_group_state) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica group {{ $labels.cluster }} serves, but waits for a node"
+          runbook: docs/monitoring.md#cairngroupincomplete
+
+      - alert: CairnGroupSettingsDiffer
+        expr: max by (cluster) (cairn_group_differing_settings) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of the replica group {{ $labels.cluster }} have different settings"
+          runbook: docs/monitoring.md#cairngroupsettingsdiffer
+
+      - alert: CairnGroupFailover
+        expr: max by (cluster) (increase(cairn_group_failovers_total[15m])) > 0
+        labels: {severity: info}
+        annotations:
+          summary: "The replica group {{ $labels.cluster }} has a new master"
+          runbook: docs/monitoring.md#cairngroupfailover

@@ -1,4 +1,4 @@
-"""panels.py - what the three dashboards show: a panel is a row.
+"""panels.py - what the dashboards show: a panel is a row.
 
 Queries select by the dashboard's variables: {C} is the chosen cluster, {N} the chosen nodes of it, {R} the time over which rates are taken.
 
@@ -277,8 +277,43 @@ STORAGE = [
     ]),
 ]
 
+GROUP_MASTER = f'on (instance) cairn_group_info{{{C}, role="master"}}'
+
+GROUP = [
+    Row("Now", [
+        Panel("Group", "short", {"": f"min(max by (cluster) (cairn_group_state{{{C}}}))"}, "Whether a master is serving.", "stat",
+              UP_DOWN, 4),
+        Panel("All nodes in place", "short", {"": f"min(cairn_group_complete{{{C}}})"}, "INFO group says what the group is waiting for.",
+              "stat", {0: ("waiting", "orange"), 1: ("yes", "green")}, 4),
+        Panel("Nodes above a majority", "short",
+              {"": f"min(max by (cluster) (cairn_group_nodes_reachable{{{C}}} - cairn_group_quorum{{{C}}}))"},
+              "At 0, the next failure stops the group.", "stat", width=4, colours=("red", {0: "orange", 1: "green"})),
+        Panel("In-sync copies", "short", {"": f"min(sum by (instance) (cairn_group_node_in_sync{{{C}}}) and {GROUP_MASTER})"},
+              "The nodes that have every acknowledged write.", "stat", width=4, colours=("orange", {2: "green"})),
+        Panel("Nodes not answering", "short", {"": f"sum(1 - up{{{C}, {UP}}})"}, "Nodes that Prometheus cannot scrape.", "stat", width=4,
+              colours=ZERO_IS_GOOD),
+        Panel("Differing settings", "short", {"": f"max(cairn_group_differing_settings{{{C}}})"}, "INFO group names them.", "stat",
+              width=4, colours=("green", {1: "orange"})),
+    ]),
+    Row("Nodes", [
+        Panel("Master", "short", {"{{instance}}": f'cairn_group_info{{{C}, role="master"}}'}, "The colour changes at a failover."),
+        Panel("Reachable nodes", "short", {"from {{instance}}": f"cairn_group_nodes_reachable{{{C}}}"}),
+        Panel("Proxy and Sentinel ports open", "short", {"{{instance}}": f"cairn_group_ports_open{{{C}}}"}),
+    ]),
+    Row("The master", [
+        Panel("Commands", "ops", {"{{instance}}": f"sum by (instance) (rate(cairn_commands_total{{{C}}}[{R}])) and {GROUP_MASTER}"}),
+        Panel("Wait for a commit", "s", {"{{instance}}": f"cairn_sync_commit_seconds{{{C}}} and {GROUP_MASTER}"},
+              "The time until every in-sync copy has a write on disk."),
+        Panel("Clients", "short", {"{{instance}}": f"cairn_clients_connected{{{C}}} and {GROUP_MASTER}"}),
+        Panel("Keys", "short", {"{{instance}}": f"sum by (instance) (cairn_keys{{{C}}}) and {GROUP_MASTER}"}),
+        Panel("Lag of the replicas", "bytes", {"{{replica}}": f"cairn_replica_lag_bytes{{{C}}} and {GROUP_MASTER}"}),
+        Panel("Error replies", "ops", {"{{instance}}": f"rate(cairn_error_replies_total{{{C}}}[{R}]) and {GROUP_MASTER}"}),
+    ]),
+]
+
 DASHBOARDS = {
     "cluster": ("Cairn: cluster", CLUSTER),
+    "group": ("Cairn: replica group", GROUP),
     "node": ("Cairn: node", NODE),
     "storage": ("Cairn: storage", STORAGE),
 }

@@ -94,11 +94,11 @@ class Prometheus:
             return {(a["labels"]["alertname"], a["labels"].get("instance", "")) for a in json.load(answer)}
 
 
-def panels():
-    """[(dashboard, panel, query)] with the dashboards' variables filled in: everything, and a minute for rates."""
+def panels(of_group=False):
+    """[(dashboard, panel, query)] for a cluster or a replica group, with the variables filled in: everything, and a minute for rates."""
     found = []
     for name in sorted(os.listdir(FOLDER)):
-        if not name.endswith(".json"):
+        if not name.endswith(".json") or (name == "group.json") != of_group:
             continue
         for panel in json.loads(_read(name))["panels"]:
             for target in panel.get("targets", []):

@@ -51,3 +51,13 @@ def _() -> None:
         expect("CairnArchiveMissing", series, {2: False, 10: fires, 25: False})
     expect("CairnArchiveMissing", {"cairn_archive_enabled": "1x20 0x20"}, {10: False, 30: True})
     expect("CairnArchiveGap", {"cairn_archive_gaps_total": "0x20 1x90"}, {19: False, 23: True, 100: False})
+
+
+@test("the alerts about a replica group tell a group without a master from one that misses a node")
+def _() -> None:
+    series = {"cairn_group_state": "1x10 0x40", 'cairn_group_state{cluster="main",instance="other"}': "1x30 0x20",
+              "cairn_group_complete": "1x10 0x40"}
+    expect("CairnGroupDown", series, {5: False, 20: False, 40: True})
+    expect("CairnGroupIncomplete", series, {5: False, 13: False, 20: True, 40: False})
+    expect("CairnGroupSettingsDiffer", {"cairn_group_differing_settings": "0x10 1x20 0x10"}, {15: False, 29: True, 35: False})
+    expect("CairnGroupFailover", {"cairn_group_failovers_total": "0x20 1x30"}, {19: False, 23: True, 45: False})

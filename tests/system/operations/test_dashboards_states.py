@@ -105,9 +105,10 @@ def _() -> None:
     needs_prometheus()
     cluster = Cluster(create=False)
     cluster.nodes = [Server(cluster=True, **http.with_port()) for _ in range(3)]
+    shown = {name: panel for name, panel in stat_panels().items() if not name.startswith("group")}     # see test_group_monitoring.py
     with cluster, Prometheus(cluster.nodes) as prometheus:
         def red_values() -> dict[str, int]:
-            counts = {name: colours(prometheus, panel).count("red") for name, panel in stat_panels().items()}
+            counts = {name: colours(prometheus, panel).count("red") for name, panel in shown.items()}
             return {name: count for name, count in counts.items() if count > 0}
 
         def expect(wanted: dict[str, int], what: str) -> None:
@@ -116,7 +117,7 @@ def _() -> None:
             except AssertionError:
                 equal(red_values(), wanted, what)
 
-        per_node = [name for name in stat_panels() if not name.startswith("cluster")]
+        per_node = [name for name in shown if not name.startswith("cluster")]
         cluster.create()
         expect({}, "a healthy cluster without keys")
         cluster.nodes[0].kill()
@@ -124,4 +125,4 @@ def _() -> None:
         expect(dict.fromkeys(per_node + about_the_cluster, 1), "one master is dead")
         for node in cluster.nodes:
             node.kill()
-        expect({name: 3 if name in per_node else 1 for name in stat_panels()}, "all nodes are dead")
+        expect({name: 3 if name in per_node else 1 for name in shown}, "all nodes are dead")
