@@ -15,6 +15,7 @@
 #include "base/buf.h"
 #include "base/slice.h"
 #include "server/conf/config.h"
+#include "server/node/group_view.h"
 #include "server/node/node.h"
 
 static bool is_address(int family, struct slice text)
@@ -51,6 +52,14 @@ static bool is_listed(struct node *n, const char *directive, struct slice name)
     return found;
 }
 
+static bool is_own_name_in_group(struct node *n, struct slice name)
+{
+    struct group_view group;
+
+    group_view_get(n, &group);
+    return group.myself != GROUP_VIEW_NOBODY && slice_is(name, group.nodes[group.myself].host);
+}
+
 bool host_is_own(struct node *n, const char *header)
 {
     static const char *const directives[] = {"metrics-allowed-hosts", "cluster-announce-hostname", "cluster-announce-ip",
@@ -66,7 +75,7 @@ bool host_is_own(struct node *n, const char *header)
     if (header[0] == '[')
         return end[-1] == ']' && is_address(AF_INET6, slice_of(header + 1, (size_t)(end - header) - 2));
     name = without_root(header, (size_t)(end - header));
-    if (is_address(AF_INET, name) || slice_is(name, "localhost"))
+    if (is_address(AF_INET, name) || slice_is(name, "localhost") || (node_is_group(n) && is_own_name_in_group(n, name)))
         return true;
     for (size_t i = 0; i < sizeof directives / sizeof directives[0]; i++)
         if (is_listed(n, directives[i], name))

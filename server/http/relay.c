@@ -15,6 +15,7 @@
 #include "server/net/login.h"
 #include "server/net/loop.h"
 #include "server/net/remote.h"
+#include "server/node/group_view.h"
 #include "server/node/node.h"
 #include "server/run/execute.h"
 #include "server/run/resp.h"
@@ -23,9 +24,28 @@
 /* ---- The connection ---- */
 
 struct place {
-    char host[CLUSTER_IP_SIZE], port[8];
+    char host[GROUP_VIEW_HOST_SIZE], port[8];
     bool tls, here;
 };
+
+static enum err find_in_group(const struct relay *r, struct place *out)
+{
+    struct group_view group;
+
+    group_view_get(r->node, &group);
+    out->tls = config_bool(node_config(r->node), "tls-replication");
+    for (int i = 0; i < (int)group.node_count; i++) {
+        const struct group_view_node *n = &group.nodes[i];
+
+        if (!slice_is(r->to, n->id))
+            continue;
+        snprintf(out->host, sizeof out->host, "%s", n->host);
+        snprintf(out->port, sizeof out->port, "%u", out->tls ? n->tls_port : n->port);
+        out->here = i == group.myself;
+        return OK;
+    }
+    return err_set(ERR_NOT_FOUND, "the group has no such node");
+}
 
 static enum err find(const struct relay *r, struct place *out)
 {
@@ -36,6 +56,8 @@ static enum err find(const struct relay *r, struct place *out)
     *out = (struct place){.tls = config_bool(node_config(r->node), "tls-cluster"), .here = r->to.size == 0};
     if (out->here)
         return OK;
+    if (node_is_group(r->node))
+        return find_in_group(r, out);
     if (cluster == NULL)
         return err_set(ERR_NOT_FOUND, "this node is not in a cluster");
     map = cluster_service_map(cluster);

@@ -28,6 +28,7 @@ static const struct selection {
     {"failover", "cluster: Taking over the master", NULL, NULL},
     {"failover", "cluster: Manual failover timed out", NULL, NULL},
     {"failover", "cluster: Asking replica ", NULL, NULL},
+    {"failover", "group_master_", NULL, NULL},
     {"failover", "lost_writes_saved ", NULL, NULL},
     {"replication", "primary_now ", NULL, NULL},
     {"replication", "replica_of ", NULL, NULL},

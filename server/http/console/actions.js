@@ -31,12 +31,16 @@ export function confirmed(question, details, act) {
     dialog.showModal();
 }
 
-/** @param {Node} replica */
-export function failover(replica) {
-    confirmed(`Make ${replica.address} the master of its shard?`,
+/** @param {Cluster} cluster @param {Node} replica */
+export function failover(cluster, replica) {
+    confirmed(`Make ${replica.address} the master of its ${cluster.mode === "group" ? "group" : "shard"}?`,
         ["Its master holds writes back until the replica has everything; clients follow by themselves."],
         async () => {
-            await call(replica.id, "CLUSTER", "FAILOVER");
+            const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(replica.address) ?? [];
+            if (cluster.mode === "group")
+                await call(cluster.master(0)?.id ?? "", "FAILOVER", "TO", host, port);
+            else
+                await call(replica.id, "CLUSTER", "FAILOVER");
             return `${replica.address} takes over.`;
         });
 }

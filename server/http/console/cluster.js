@@ -13,12 +13,12 @@ const FAILED_NODE_MS = 500; // how long to wait for a node that the cluster has 
  * "down": the cluster has marked the node as failed. "unreachable": it has not, but the node does not answer this page.
  * "no permission": the node answers, but refuses INFO. "unknown": the page cannot ask the cluster.
  * @typedef {"online" | "loading" | "syncing" | "no link to master" | "damaged" | "lost its data" | "down" | "unreachable"
- *     | "no permission" | "unknown" | "stalled" | "no second copy"} State
+ *     | "no permission" | "unknown" | "stalled" | "no second copy" | "waiting"} State
  *
  * @typedef {object} Node
  * @property {string} id
  * @property {string} address
- * @property {string} role "master" or "replica"
+ * @property {string} role "master" or "replica"; in a replica group also "witness" or "joining"
  * @property {State} state
  * @property {string} reason why the node reported no figures; "" if it did
  * @property {number} shard its place in the list of shards
@@ -86,6 +86,8 @@ function stateOf(info) {
         return "loading";
     if (info.get("damaged") === "1")
         return "damaged";
+    if (info.get("group_state") === "waiting")
+        return "waiting";
     if (info.get("role") === "master")
         return masterStateOf(info);
     if (info.get("master_sync_in_progress") === "1")
@@ -96,12 +98,14 @@ function stateOf(info) {
 const INFO = ["INFO", "default", "events", "history"];
 
 export class Cluster {
-    /** @type {"cluster" | "standalone" | "unknown"} */
+    /** @type {"cluster" | "group" | "standalone" | "unknown"} */
     mode = "unknown";
     /** Why the mode is unknown. */
     problem = "";
     /** cluster_state, as the node that served this page sees it. */
     state = "";
+    /** @type {Map<string, string>} INFO group of the node that served this page. */
+    group = new Map();
     /** @type {Node[]} */
     nodes = [];
     /** The shard that has the slot; -1: none. */
@@ -152,12 +156,14 @@ export class Cluster {
     async refresh(slots) {
         let replies;
         try {
-            replies = await run("", [["CLUSTER", "SHARDS"], ["CLUSTER", "INFO"], ["INFO", "cluster"]]);
+            replies = await run("", [["CLUSTER", "SHARDS"], ["CLUSTER", "INFO"], ["INFO", "cluster", "group"]]);
         } catch (e) {
             return this.#forget(e instanceof HttpError ? e.message : "The node that served this page does not answer.");
         }
         const [shards, state, info] = replies;
         const refusal = [shards, state].find((reply) => reply instanceof ReplyError);
+        if (infoFields(String(info)).has("group_name"))
+            return this.#refreshGroup(infoFields(String(info)));
         if (refusal?.text.includes("cluster support disabled") || infoFields(String(info)).get("cluster_enabled") === "0")
             return this.#refreshStandalone();
         if (refusal !== undefined)
@@ -188,6 +194,16 @@ export class Cluster {
         this.#takeNodes(this.nodes.map((n) => ({...n, state: "unknown", reason: "", offset: NaN, info: new Map()})));
         this.#takeMoves([undefined]);
         this.#takeSlotFigures(true, []);
+    }
+
+    /** @param {Map<string, string>} group */
+    async #refreshGroup(group) {
+        const nodes = [...group].filter(([name]) => /^group_node\d+$/.test(name)).map(([, line]) => readGroupNode(line));
+        await Promise.all(nodes.filter((n) => n.id !== "").map((n) => ask(n, [])));
+        this.mode = "group";
+        this.group = group;
+        this.nodes = nodes;
+        this.#masters = [nodes.find((n) => n.role === "master")];
     }
 
     async #refreshStandalone() {
@@ -236,6 +252,13 @@ export class Cluster {
             this.commands[slot] = figures.get("cpu-usec") ?? NaN;
         }
     }
+}
+
+/** A node without an id has never answered. @param {string} line of INFO group @returns {Node} */
+function readGroupNode(line) {
+    const {id, address, role, reachable, offset} = Object.fromEntries(line.split(",").map((part) => part.split("=")));
+    const down = id === "" || (reachable === "0" && role !== "joining");
+    return {id, address, role, state: down ? "down" : "online", reason: "", shard: 0, slots: 0, offset: Number(offset), info: new Map()};
 }
 
 /** Shards are numbered by their first slot, so that a failover changes neither their order nor their colour. @param {any[]} reply */

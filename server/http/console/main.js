@@ -59,13 +59,15 @@ function drawLegend() {
 /** @param {Node} n */
 function behind(n) {
     const master = cluster.master(n.shard);
-    if (n.role === "master" || master === undefined || master === n)
+    if (n.role !== "replica" || master === undefined || master === n)
         return "";
     return measured(hasReported(n) && hasReported(master) ? Math.max(0, master.offset - n.offset) : NaN, bytes);
 }
 
 /** @param {Node} n */
 function membership(n) {
+    if (n.role === "witness")
+        return "holds no data";
     if (!isSynchronous(n.info))
         return "";
     if (n.info.get("sync_is_member") !== "1")
@@ -87,7 +89,8 @@ function drawNodes() {
             measured(figure(n, "instantaneous_ops_per_sec"), count), measured(figure(n, "used_memory"), bytes),
             measured(figure(n, "connected_clients"), count), behind(n),
             measured(figure(n, "rdb_saves"), (saves) => saves > 0 ? since(n, "rdb_last_save_time") : ""),
-            isSignedIn() && n.role === "replica" && n.id !== "" && hasReported(n) ? button(n.id, "Fail over …", () => failover(n)) : ""];
+            isSignedIn() && n.role === "replica" && n.id !== "" && hasReported(n)
+                ? button(n.id, "Fail over …", () => failover(cluster, n)) : ""];
     }), "The list of nodes is unknown.");
 }
 
@@ -128,7 +131,8 @@ function drawUser() {
 
 function draw() {
     drawSummary(cluster);
-    byId("slots-section").hidden = byId("moves-section").hidden = !cluster.nodes.some((n) => n.id !== "");
+    byId("slots-section").hidden = byId("moves-section").hidden = cluster.group.size > 0 || !cluster.nodes.some((n) => n.id !== "");
+    byId("nodes").classList.toggle("without-slots", cluster.group.size > 0);
     map.draw(cluster);
     drawLegend();
     showSlot(map.slot);

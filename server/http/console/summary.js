@@ -22,12 +22,32 @@ function troubles(nodes) {
         + (state.startsWith("no ") ? `with ${state}` : state)).join(", ");
 }
 
+/** @param {Cluster} cluster @returns {[string, string]} */
+function groupVerdict(cluster) {
+    const name = `The group ${cluster.group.get("group_name")}`, master = cluster.master(0), trouble = troubles(cluster.nodes);
+    const waiting = cluster.group.get("group_waiting_for") || master?.info.get("group_waiting_for") || "";
+    if (cluster.group.get("group_state") !== "ok" || cluster.service(0) === "down")
+        return [`${name} has no serving master. ${waiting}`.trim(), "bad"];
+    if (cluster.service(0) === "unknown")
+        return [`${name} has a master that does not answer this page.`, "bad"];
+    if (trouble !== "" || waiting !== "") {
+        const severity = cluster.nodes.some((n) => severityOf(n) === "bad") ? "bad" : "warning";
+        return [`${name} serves${trouble === "" ? "" : ` (${trouble})`}. ${waiting}`.trim(), severity];
+    }
+    const differing = new Set([...cluster.group.values()].flatMap((line) => /,differs=([^,]+)/.exec(line)?.[1].split("+") ?? []));
+    if (differing.size > 0)
+        return [`${name} serves, but its nodes differ in ${[...differing].join(", ")}.`, "warning"];
+    return [`${name} is ok`, "good"];
+}
+
 /** The text of the line, and its CSS class. @param {Cluster} cluster @returns {[string, string]} */
 function verdict(cluster) {
     if (cluster.mode === "unknown") {
         const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cluster.problem) ? " Sign in as a user who may run INFO and CLUSTER." : "";
         return [`The state is unknown. ${cluster.problem.replace(/\.?$/, ".")}${hint}`, "warning"];
     }
+    if (cluster.mode === "group")
+        return groupVerdict(cluster);
     if (cluster.mode === "standalone") {
         const [node] = cluster.nodes;
         return [`One node, without a cluster${node.state === "online" ? "" : `: ${node.state}`}`, severityOf(node)];
@@ -94,13 +114,25 @@ function syncTiles(cluster) {
 }
 
 /** @param {Cluster} cluster */
+function groupTiles(cluster) {
+    const field = (/** @type {string} */ name) => cluster.group.get(`group_${name}`) ?? "";
+    const copies = cluster.master(0)?.info.get("sync_members"), dataNodes = cluster.nodes.filter((n) => n.role !== "witness").length;
+    return [field("state") === "ok" ? tile("Master", field("master"), `term ${field("term")}`) : tile("Master", "none", "", "bad"),
+        tile("Nodes", `${field("nodes_reachable")} of ${field("nodes")}`, `a majority is ${field("quorum")}`,
+            field("nodes_reachable") === field("nodes") ? "" : "bad"),
+        tile("In-sync copies", copies === undefined ? unknown() : `${copies} of ${dataNodes}`, "",
+            Number(copies) < dataNodes ? "warning" : "")];
+}
+
+/** @param {Cluster} cluster */
 export function drawSummary(cluster) {
     const [text, severity] = verdict(cluster), line = byId("state");
     if (line.textContent !== text) // a screen reader announces every change
         line.textContent = text;
     line.className = severity;
-    byId("figures").replaceChildren(nodesTile(cluster), ...(cluster.mode === "standalone" ? [] : [slotsTile(cluster)]),
-        ...syncTiles(cluster), total("Keys", cluster.masters(), keysOf, count),
+    const topology = cluster.mode === "group" ? groupTiles(cluster)
+        : [nodesTile(cluster), ...(cluster.mode === "standalone" ? [] : [slotsTile(cluster)]), ...syncTiles(cluster)];
+    byId("figures").replaceChildren(...topology, total("Keys", cluster.masters(), keysOf, count),
         total("Memory", cluster.nodes, (n) => figure(n, "used_memory"), bytes),
         total("On disk", cluster.nodes, (n) => figure(n, "store_sst_bytes") + figure(n, "wal_bytes"), bytes));
 }
