@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Loads Debian's unicode-data and iso-codes into a cluster: tools/quickstart_data.py PORT PORT PORT
+"""Loads Debian's unicode-data and iso-codes into a cluster, or into one server: tools/quickstart_data.py PORT...
 
     char:{0041}              hash    code, name, category, bidi, upper, lower, char
     name:SNOWMAN             string  the code of the character with that name
@@ -49,6 +49,8 @@ class Loader:
         self.commands = 0
 
     def slots(self, port):
+        if not self.clients[port].info("cluster")["cluster_enabled"]:
+            return [(0, 16383, port)]
         reply = self.clients[port].execute_command("CLUSTER SLOTS")
         if isinstance(reply, dict):                       # redis-py's own form
             return [(int(a), int(b), row["primary"][1]) for (a, b), row in reply.items()]
