@@ -8,7 +8,8 @@ from typing import Any, Iterable
 
 from harness.in_sync import PATIENT_MS
 from harness.resp import Connection, ConnectionLost
-from harness.server import Server, free_port, wait_until
+from harness.runner import skip
+from harness.server import Server, free_port, subject_is_redis, wait_until
 
 NAME = "main"
 UNREACHABLE = (OSError, ConnectionLost)
@@ -59,6 +60,8 @@ class Group:
 
     def __init__(self, count: int = 3, witnesses: int = 0, start: bool = True, proxy: bool = False, sentinel: bool = False,
                  **options: Any) -> None:
+        if subject_is_redis():
+            skip("Redis has no replica groups")
         self.options = {"group_name": NAME, "cluster_node_timeout": 3000, "sync_replica_timeout": PATIENT_MS,
                         "masterauth": options.get("requirepass"), "proxy": proxy, "sentinel": sentinel, **options}
         self.name = str(self.options["group_name"])
