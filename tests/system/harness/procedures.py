@@ -84,18 +84,19 @@ class Site:
     def __init__(self) -> None:
         self.terminal = manual.Terminal()
         self.terminal.environment.update(no_proxy="*", NO_PROXY="*")
-        self.port, self.metrics_port = free_port(), free_port()
+        self.ports = {port: str(free_port()) for port in ("6379", "6380", "9121", "26379")}
         self.machines = {number: Machine(self.terminal.work, number) for number in range(1, 10)}
 
     def _local(self, text: str) -> str:
         text = re.sub(r"-h (10\.0\.0\.\S+)", r"-h \1 -p 6379", text).replace("10.0.0.", "127.0.0.")
-        text = re.sub(r"\b9121\b", str(self.metrics_port), re.sub(r"\b6379\b", str(self.port), text))
+        text = re.sub(r"\b\d+\b", lambda number: self.ports.get(number[0], number[0]), text)
         return text.replace(" /backups", " ./backups")
 
     def _write(self, machine: Machine, text: str) -> None:
         first = text.splitlines()[0]
         with open(machine.with_own_paths(first.split()[-1]), "a" if first.startswith("# Add to ") else "w") as f:
-            f.write(machine.with_own_paths(self._local(text)).replace("127.0.0.1", machine.address))
+            for line in machine.with_own_paths(self._local(text)).splitlines(keepends=True):
+                f.write(line if line.startswith("group-") else line.replace("127.0.0.1", machine.address))
 
     def _install_package(self, machine: Machine) -> None:
         machine.stop()

@@ -1,4 +1,4 @@
-"""The manual's procedures work as they are written. Each test builds the cluster of docs/production.md and follows pages on it."""
+"""The manual's procedures work as they are written. Each test builds the cluster of docs/production.md, or a group, and follows pages on it."""
 from harness import manual
 from harness.procedures import Site, blocks, section
 from harness.runner import equal, skip, test
@@ -24,6 +24,17 @@ PROCEDURES = {
     "sync off": ("sync-replication.md", "Turn it off"),
     "tls": ("tls.md", "Turn on TLS"),
     "certificate": ("tls.md", "Replace a certificate"),
+    "group prepare": ("groups.md", "Prepare the nodes"),
+    "group start": ("groups.md", "Start the group"),
+    "group fail over": ("groups.md", "Planned failover"),
+    "group restart": ("groups.md", "Restart or upgrade a group"),
+    "group setting": ("groups.md", "Change a setting"),
+    "group add": ("groups.md", "Add a node"),
+    "group remove": ("groups.md", "Remove a node"),
+    "group replace": ("groups.md", "Replace a node"),
+    "group convert": ("groups.md", "Convert a standalone server"),
+    "group leave": ("groups.md", "Go back to a standalone server"),
+    "group recover": ("groups.md", "Recover after the loss of most nodes"),
 }
 
 
@@ -102,6 +113,35 @@ def _() -> None:
         for name in ("sync on", "upgrade", "sync off"):
             site.follow(*PROCEDURES[name])
         check_keys(site)
+
+
+def set_up_group(site: Site) -> None:
+    site.follow(*PROCEDURES["group prepare"], each=[1, 2, 3])
+    site.follow(*PROCEDURES["group start"], each=[1, 2, 3])
+    site.run(f"seq {KEYS} | sed 's/.*/key& value/' | xargs redis-cli -h 10.0.0.1 -n 3 MSET", "OK")
+
+
+@test("an operator who follows the manual sets up a replica group, fails it over, and adds, removes and replaces nodes", seconds=400)
+def _() -> None:
+    with new_site() as site:
+        set_up_group(site)
+        for name in ("fail over", "restart", "setting", "prepare", "add", "remove", "replace"):
+            site.follow(*PROCEDURES["group " + name], each=[4])
+        site.run("redis-cli -h 10.0.0.4 -n 3 DBSIZE", f"(integer) {KEYS}")
+
+
+@test("an operator who follows the manual recovers a replica group, makes it a standalone server, and converts that again", seconds=400)
+def _() -> None:
+    with new_site() as site:
+        set_up_group(site)
+        for number in (2, 3):
+            site.machines[number].fail()
+        site.follow(*PROCEDURES["group recover"], each=[2, 3])
+        site.follow(*PROCEDURES["group leave"])
+        site.run("find node2/var/lib node3/var/lib node2/etc node3/etc -mindepth 2 -delete", "")
+        site.follow(*PROCEDURES["group prepare"], each=[2, 3])
+        site.follow(*PROCEDURES["group convert"], each=[1])
+        site.run("redis-cli -h 10.0.0.3 -n 3 DBSIZE", f"(integer) {KEYS}")
 
 
 @test("every procedure of the manual that shows commands with their output is followed by a test")
