@@ -13,8 +13,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/log_line.h"
 #include "base/log_listener.h"
+#include "base/log_queue.h"
 #include "base/syslog.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -22,8 +24,9 @@ static FILE *file; /* Under lock; NULL is stdout */
 static char *file_path;      /* Under lock; of file */
 static struct stat file_was; /* Under lock; when it was opened */
 static _Atomic enum log_level threshold = LOG_NOTICE;
-static log_listener *listening; /* Under lock */
-static void *listening_context; /* Under lock */
+static pthread_mutex_t listener_lock = PTHREAD_MUTEX_INITIALIZER; /* never held while the file is written */
+static log_listener *listening;                                   /* Under listener_lock */
+static void *listening_context;                                   /* Under listener_lock */
 
 void log_level_set(enum log_level level)
 {
@@ -71,31 +74,44 @@ static void file_follow(void)
 
 void log_listener_set(void *context, log_listener *listener)
 {
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&listener_lock);
     listening = listener;
     listening_context = context;
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&listener_lock);
 }
 
 void log_listener_remove(const void *context)
 {
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&listener_lock);
     if (listening_context == context)
         listening = NULL;
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&listener_lock);
 }
 
 static void listener_call(const char *text)
 {
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&listener_lock);
     if (listening != NULL)
         listening(listening_context, text);
+    pthread_mutex_unlock(&listener_lock);
+}
+
+void log_write(enum log_level level, msec_t unix_ms, const char *text)
+{
+    FILE *out;
+
+    syslog_put((int)level, text);
+    pthread_mutex_lock(&lock);
+    file_follow();
+    out = file != NULL ? file : stdout;
+    log_line_write(out, level, unix_ms, text);
+    fflush(out);
     pthread_mutex_unlock(&lock);
 }
 
 void log_event(enum log_level level, const char *format, ...)
 {
-    char text[1024];
+    char text[LOG_TEXT_BYTES];
     va_list args;
     bool written = level >= atomic_load(&threshold);
 
@@ -106,16 +122,6 @@ void log_event(enum log_level level, const char *format, ...)
     va_end(args);
     if (level >= LOG_NOTICE)
         listener_call(text);
-    if (!written)
-        return;
-    syslog_put((int)level, text);
-    pthread_mutex_lock(&lock);
-    file_follow();
-    {
-        FILE *out = file != NULL ? file : stdout;
-
-        log_line_write(out, level, text);
-        fflush(out);
-    }
-    pthread_mutex_unlock(&lock);
+    if (written && !log_queue_add(level, text))
+        log_write(level, clock_ms(CLOCK_REALTIME), text);
 }

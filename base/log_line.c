@@ -10,7 +10,6 @@
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -31,20 +30,19 @@ void log_role_set(bool replica)
     atomic_store(&is_replica, replica);
 }
 
-static void timestamp_now(char out[TIMESTAMP_BYTES_MAX])
+static void format_timestamp(msec_t unix_ms, char out[TIMESTAMP_BYTES_MAX])
 {
     enum log_timestamp format = atomic_load(&timestamp_format);
     char date[TIMESTAMP_BYTES_MAX / 2];
-    struct timeval now;
+    const time_t seconds = unix_ms / 1000;
     struct tm parts;
     int ms, offset_minutes;
 
-    gettimeofday(&now, NULL);
-    localtime_r(&now.tv_sec, &parts);
-    ms = (int)(now.tv_usec / 1000);
+    localtime_r(&seconds, &parts);
+    ms = (int)(unix_ms % 1000);
     offset_minutes = (int)(labs(parts.tm_gmtoff) / 60);
     if (format == LOG_TIMESTAMP_MILLISECONDS) {
-        snprintf(out, TIMESTAMP_BYTES_MAX, "%lld", (long long)now.tv_sec * 1000 + ms);
+        snprintf(out, TIMESTAMP_BYTES_MAX, "%lld", (long long)unix_ms);
     } else if (format == LOG_TIMESTAMP_ISO8601) {
         strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &parts);
         snprintf(out, TIMESTAMP_BYTES_MAX, "%s.%03d%c%02d:%02d", date, ms, parts.tm_gmtoff < 0 ? '-' : '+', offset_minutes / 60,
@@ -101,7 +99,7 @@ static void write_plain(FILE *out, const char *text)
     }
 }
 
-void log_line_write(FILE *out, enum log_level level, const char *message)
+void log_line_write(FILE *out, enum log_level level, msec_t unix_ms, const char *message)
 {
     static const char *const levels[] = {"debug", "info", "notice", "warning"};
     enum log_format format = atomic_load(&line_format);
@@ -110,7 +108,7 @@ void log_line_write(FILE *out, enum log_level level, const char *message)
     char timestamp[TIMESTAMP_BYTES_MAX];
     int pid = (int)getpid();
 
-    timestamp_now(timestamp);
+    format_timestamp(unix_ms, timestamp);
     if (format == LOG_FORMAT_LEGACY) {
         fprintf(out, "%d:%c %s %c ", pid, replica ? 'S' : 'M', timestamp, ".-*#"[level]);
         write_plain(out, message);

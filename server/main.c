@@ -11,6 +11,7 @@
 
 #include "base/folder.h"
 #include "base/log.h"
+#include "base/log_queue.h"
 #include "base/syslog.h"
 #include "base/version.h"
 #include "server/allocator.h"
@@ -176,6 +177,7 @@ static int serve(struct options *o)
         daemonize();
     allocator_choose(&o->allocator);
     pin_code();
+    log_queue_start();
     log_event(LOG_NOTICE, "Cairn %s is starting: pid=%d dir=%s", CAIRN_VERSION, (int)getpid(), o->dir);
     config_report(o->config);
     if (is_supervised(o))
@@ -272,6 +274,7 @@ int main(int argc, char **argv)
         syslog_open(config_string(config, "syslog-ident", &ident), (int)config_int(config, "syslog-facility"));
     }
     code = serve(&o);
+    log_queue_stop();
     options_fini(&o);
     config_free(config);
     return code;
