@@ -314,6 +314,7 @@ void settings_watch(struct node *n, struct config *c)
         {"tls-session-cache-timeout", CONFIG_TRY, tls},
         {"bind-source-addr", CONFIG_APPLY, source},
         {"repl-ping-replica-period", CONFIG_APPLY, cluster},
+        {"health-timeout", CONFIG_APPLY, cluster},
         {"cluster-node-timeout", CONFIG_APPLY, cluster},
         {"cluster-announce-ip", CONFIG_APPLY, cluster},
         {"cluster-announce-port", CONFIG_APPLY, cluster},

@@ -31,6 +31,7 @@
 #include "engine/type/hash/hash_timed.h"
 #include "persistence/recovery.h"
 #include "persistence/vfs.h"
+#include "persistence/vfs_watched.h"
 #include "persistence/wal.h"
 #include "server/acl/acl.h"
 #include "server/cluster/cluster_info.h"
@@ -136,7 +137,7 @@ static enum err open_data(struct node *n, const struct options *o)
     wal.accept_lost_start = true;
     TRY(folder_has(n->dir, "store/" STORE_CURRENT_FILE, &wal.must_exist));
     check(getrandom(&wal.seed, sizeof wal.seed, 0) == sizeof wal.seed);
-    TRY(wal_open(vfs_posix(), n->log_dir, &wal, &found, &n->wal));
+    TRY(wal_open(vfs_watched(), n->log_dir, &wal, &found, &n->wal));
     if (found.torn_bytes > 0)
         log_event(LOG_WARNING, "log: torn tail cut: position=%llu bytes=%llu", (unsigned long long)found.torn_position,
                   (unsigned long long)found.torn_bytes);

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "base/thread.h"
 #include "engine/set/txn/recall.h"
 #include "server/cluster/cluster_service.h"
@@ -26,6 +27,7 @@
 #include "server/sentinel/sentinel.h"
 #include "server/snapshot/archiver.h"
 #include "server/start_settings.h"
+#include "server/watchdog/watchdog.h"
 
 enum { TICK_MS = 100, STOP_STEP_MS = 2 };
 
@@ -75,8 +77,10 @@ static void on_signal(uv_signal_t *handle, int number)
 static void on_stop_step(uv_timer_t *timer)
 {
     struct main_loop *m = timer->data;
-    enum stop_phase phase = stop_step(&m->stop);
+    enum stop_phase phase;
 
+    progress_loop_end(); /* a step may wait for a long time, for example in SHUTDOWN SAVE */
+    phase = stop_step(&m->stop);
     if (phase == STOP_IDLE)
         uv_timer_stop(timer);
     else if (phase == STOP_DONE)
@@ -112,6 +116,7 @@ static void on_tick(uv_timer_t *timer)
         memory_watch_loading(n);
         return;
     }
+    progress_loop_turn();
     for (size_t i = 0; i < n->ticks && !atomic_load(&n->ticks_paused); i++)
         n->tick[i].tick(n->tick[i].context, now_ms);
 }
@@ -187,6 +192,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     struct workers *workers = NULL;
     struct http *http = NULL;
     struct sentinel *sentinel = NULL;
+    struct watchdog *watchdog = watchdog_new(n, n->lock_fd);
     enum err e;
 
     m.recovery = (struct recovery){.options = o, .ready = ready, .context = context};
@@ -219,6 +225,8 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         uv_run(&m.loop, UV_RUN_DEFAULT);
         (void)err_set(e, "%s", text);
     }
+    progress_loop_end();
+    watchdog_stop(watchdog);
     commit_gate_stop(n->commit_gate);
     http_stop(http);
     sentinel_close(sentinel);
@@ -234,6 +242,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         archiver_finish(n->archiver, config_int(n->config, "shutdown-timeout") * 1000);
     ports_free(m.ports);
     http_free(http);
+    watchdog_free(watchdog);
     check(uv_loop_close(&m.loop) == 0);
     return e;
 }

@@ -25,6 +25,9 @@ bool cluster_found_other_copy(const struct cluster *c);
 /* Whether this master reaches a replica that may be elected, and enough masters to elect it. */
 bool cluster_can_step_down(const struct cluster *c);
 
+/* Whether this master has a replica, reachable or not, that may be elected if this node falls silent. */
+bool cluster_has_successor(const struct cluster *c);
+
 struct cluster_health {
     unsigned causes;     /* bits of enum health_cause: the driver's and the core's */
     bool fenced;         /* see CLUSTER_FENCE */

@@ -131,6 +131,14 @@ bool cluster_can_step_down(const struct cluster *c)
     return false;
 }
 
+bool cluster_has_successor(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count && node_is_voter(c->myself); i++)
+        if (is_my_replica(c, c->nodes[i]) && !node_is(c->nodes[i], NODE_NOFAILOVER) && sync_is_electable(c, c->nodes[i]))
+            return true;
+    return false;
+}
+
 /* ---- Lost data ---- */
 
 static void adopt_copy(struct cluster *c)

@@ -46,6 +46,7 @@ struct client {
     char *texts[4]; /* enum client_text; NULL: empty */
     struct client *previous, *next;
     bool listed;
+    bool is_disconnected; /* the socket has been shut down or closed, so fence.c must leave its number alone */
 };
 
 struct clients {
@@ -54,6 +55,8 @@ struct clients {
     struct client_limits limits;
     atomic_uint limits_version;
     uint64_t next_id;
+    atomic_uint fenced;   /* written under lock: bits of enum fence_owner */
+    struct buf listeners; /* the descriptors of the listening sockets (fence.h) */
     _Atomic msec_t pause_write_until, pause_all_until; /* unix ms; 0: not. The first: the later of the two below */
     msec_t asked_write_until, hold_write_until;        /* under lock: CLIENT PAUSE; a change of roles */
     bool stop_holds_writes;                            /* under lock: the node is about to stop */
@@ -80,6 +83,8 @@ struct clients {
 struct client *client_new(struct clients *c, struct worker_shared *w, int fd, const char *address, const char *local_address,
                           msec_t now_ms);
 void client_gone(struct client *client); /* the connection has ended: off the list */
+void client_forget_socket(struct client *client); /* before its worker closes the socket */
+void client_disconnect(struct client *client);    /* under the registry's lock */
 uint64_t client_memory(const struct client *c); /* bytes of its structs and buffers */
 
 enum message_kind {

@@ -45,6 +45,7 @@ void clients_free(struct clients *c)
         return;
     check(c->first == NULL && c->monitor_count == 0);
     pthread_mutex_destroy(&c->lock);
+    buf_free(&c->listeners);
     free(c->monitors);
     free(c);
 }
@@ -98,6 +99,8 @@ struct client *client_new(struct clients *c, struct worker_shared *w, int fd, co
     *(c->last != NULL ? &c->last->next : &c->first) = client;
     c->last = client;
     client->listed = true;
+    if (w != NULL && atomic_load(&c->fenced) != 0)
+        client_disconnect(client);
     pthread_mutex_unlock(&c->lock);
     return client;
 }

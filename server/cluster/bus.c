@@ -27,6 +27,7 @@ struct request {
     enum cluster_action_type type;
     link_t link;
     uint16_t port;
+    bool tcp_only;
     struct buf bytes; /* CONNECT: the address or name, with its terminator */
 };
 
@@ -126,6 +127,7 @@ static void connect_to(struct bus *b, const struct request *r)
 
     l->connect.data = l;
     l->port = r->port;
+    l->tcp_only = r->tcp_only;
     snprintf(l->peer, sizeof l->peer, "%s", host);
     if (address_of(host, r->port, &address) == 0) {
         connect_at(l, &address);
@@ -370,7 +372,7 @@ void bus_obey(struct bus *b, const struct cluster_action *action)
     struct slice bytes = action->type == CLUSTER_CONNECT ? slice_of(action->text, strlen(action->text) + 1) : action->bytes;
     struct request *r = xmalloc(sizeof *r);
 
-    *r = (struct request){.type = action->type, .link = action->link, .port = action->port};
+    *r = (struct request){.type = action->type, .link = action->link, .port = action->port, .tcp_only = action->ok};
     r->bytes.numerous = bytes.size > BUF_SMALL_BYTES; /* a long message is copied for every peer; a ping must not wait for a file */
     buf_append_slice(&r->bytes, bytes);
     pthread_mutex_lock(&b->lock);

@@ -280,7 +280,7 @@ void bus_link_open(struct link *l)
     }
     uv_tcp_nodelay(&l->tcp, 1);
     uv_read_start((uv_stream_t *)&l->tcp, on_alloc, on_read);
-    if (b->tls == NULL) {
+    if (b->tls == NULL || l->tcp_only) {
         link_usable(l);
         return;
     }

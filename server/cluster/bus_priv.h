@@ -25,6 +25,7 @@ struct link {
     struct link *next; /* in its bucket */
     link_t id;
     bool up, closing;
+    bool tcp_only;               /* a check of a client port: a TLS handshake would fail on a node that is merely busy */
     char *name;                  /* outbound: the host name that it goes to; NULL: an address was given */
     uint16_t port;
     bool resolving;              /* it waits for the name's address */

@@ -11,8 +11,10 @@
 
 #include "base/alloc.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "engine/set/set.h"
 #include "persistence/state_file.h"
+#include "server/client/fence.h"
 #include "server/cluster/bus.h"
 #include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/map_board.h"
@@ -31,17 +33,24 @@
 
 void cluster_obey_save(struct cluster_service *s, struct slice text)
 {
+    progress_begin(PROGRESS_NODES_CONF, text.size);
     if (state_file_save(s->file, text) != OK) {
         log_event(LOG_WARNING, "cluster: cannot save %s: %s. Stopping, because other nodes must not learn of a state that is not on disk.",
                   s->config_file, err_text());
         abort();
     }
+    progress_end();
     buf_clear(&s->unsaved);
 }
 
 static void note(struct cluster_service *s, struct slice text)
 {
-    if (!s->saves_next && state_file_note(s->file, text) != OK) {
+    enum err e;
+
+    progress_begin(PROGRESS_NODES_CONF, text.size);
+    e = s->saves_next ? OK : state_file_note(s->file, text);
+    progress_end();
+    if (e != OK) {
         log_event(LOG_WARNING, "cluster: cannot write %s: %s", s->config_file, err_text());
         cluster_obey_save(s, text);
     } else {
@@ -228,6 +237,9 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         else
             write_hold_end(s->hold);
         break;
+    case CLUSTER_FENCE:
+        clients_fence(node_clients(s->node), FENCE_CLUSTER, !a->ok);
+        break;
     case CLUSTER_LOG:
         log_event((enum log_level)a->level, "cluster: %s", a->text);
         break;
@@ -240,7 +252,6 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_PROMOTE:
         promote(s);
         break;
-    case CLUSTER_FENCE:
     case CLUSTER_OFFSET_WANTED: /* the report before the next tick has the offset */
         break;
     case CLUSTER_SYNC:

@@ -22,6 +22,7 @@
 #include "persistence/wal.h"
 #include "server/client/clients.h"
 #include "server/cluster/bus.h"
+#include "server/cluster/cluster_health.h"
 #include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/map_board.h"
 #include "server/cluster/slot_ranges.h"
@@ -139,6 +140,7 @@ static void report(struct cluster_service *s)
     }
     do {
         repl_report(s->repl, &r);
+        cluster_health_report(s, &r);
         s->promise_rose = false;
         r.paused = r.master == NULL && s->held && write_hold_active(s->hold) && repl_sync_is_settled(s->repl);
         r.leaving = s->leaving;
@@ -206,6 +208,7 @@ void cluster_service_step(struct cluster_service *s, const struct cluster_event 
     todo = step_core(s, event);
     if (event->type == CLUSTER_EVENT_TICK) {
         note_lease(s);
+        cluster_health_publish(s);
         recall_for_failover(s);
         cluster_obey_contact(s);
     }

@@ -146,6 +146,9 @@ const struct option option_table[] = {
       "With less free disk space than this, only reads and writes that free space are accepted."),
     M("wal-floor-bytes-max", NULL, IMM, "256mb", 65536, ANY, "The maximum amount of log that a restart after a crash has to replay."),
     M("wal-segment-bytes", NULL, IMM, "16mb", 65536, ANY, "The size of one file of the write-ahead log."),
+    Z("health-timeout", OPTION_INT, 0, "-1", shape_health_timeout,
+      "Milliseconds for which a disk operation or a worker may hang before the node counts as sick. -1 means `cluster-node-timeout`, but "
+      "at least a second. 0 turns off the measurement and the replacement of sick masters."),
     I("scrub-interval", NULL, 0, "604800", 0, INT32_MAX,
       "Seconds between scrubs, which verify the checksums of all files. With 0, only `INTEGRITY SCRUB` starts one."),
     M("scrub-rate", NULL, 0, "16mb", 0, ANY, "The bytes per second that a scrub reads. 0 means no limit."),

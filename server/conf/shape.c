@@ -129,6 +129,18 @@ enum err shape_output_limits(struct slice old, char *const *words, size_t count,
 
 /* ---- Numbers ---- */
 
+enum err shape_health_timeout(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
+{
+    enum { LEAST_MS = 100 }; /* a smaller number was probably meant as seconds */
+
+    (void)old;
+    (void)count;
+    if (!num_parse_i64(slice_str(words[0]), number) || *number < -1 || (*number > 0 && *number < LEAST_MS) || *number > INT32_MAX)
+        return invalid("argument must be -1, 0, or between 100 and 2147483647 milliseconds");
+    buf_append_format(text, "%lld", (long long)*number);
+    return OK;
+}
+
 enum err shape_memory_or_percent(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
 {
     struct slice s = slice_str(words[0]);

@@ -10,6 +10,7 @@
 option_shape shape_bind;              /* addresses, at most 16 */
 option_shape shape_output_limits;     /* class hard soft seconds, any number of times; others stay as in `old` */
 option_shape shape_memory_or_percent; /* number: bytes, or minus the percent */
+option_shape shape_health_timeout;    /* -1, 0, or at least 100 */
 option_shape shape_hz;                /* clamped */
 option_shape shape_renamed;           /* one more line: a name and a new one */
 option_shape shape_save;       /* pairs of seconds and changes; behind those of `old`; "" is none */

@@ -2,9 +2,11 @@
  * health.c - whether the process lives, whether it serves, and how its cluster is.
  */
 #include "cluster/routing.h"
+#include "server/client/fence.h"
 #include "server/cluster/cluster_service.h"
 #include "server/http/answer.h"
 #include "server/integrity/integrity.h"
+#include "server/node/health.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 
@@ -28,6 +30,10 @@ static const char *why_not_ready(struct node *n)
         return "stopping";
     if (node_loading(n, NULL))
         return "loading";
+    if (clients_are_fenced(node_clients(n)))
+        return "fenced";
+    if (node_health_is_stalled(n)) /* no lock may be taken now, and a master without a successor serves what it can */
+        return node_is_replica(n) ? "sick" : NULL;
     return is_whole(n) ? NULL : "syncing";
 }
 
@@ -51,16 +57,22 @@ void http_health(const struct http_request *r, struct http_answer *a)
     const char *why = why_not_ready(r->node);
     bool is_unknown = false;
     bool up = why != NULL || cluster_is_up(r->node, &is_unknown), damaged = integrity_is_damaged(r->node);
-    const char *status = why != NULL ? why : damaged ? "damaged" : !up ? "cluster down" : is_unknown ? "unknown to master" : "ok";
+    const unsigned causes = node_health(r->node);
+    const char *own = why != NULL ? why : damaged ? "damaged" : causes != 0 ? "sick" : NULL;
+    const char *status = own != NULL ? own : !up ? "cluster down" : is_unknown ? "unknown to master" : "ok";
+    char text[HEALTH_TEXT_SIZE];
 
     a->type = HTTP_JSON;
-    a->status = why != NULL || damaged || !up || is_unknown ? UNAVAILABLE : a->status;
+    a->status = own != NULL || !up || is_unknown ? UNAVAILABLE : a->status;
     buf_append_format(&a->body, "{\"status\": \"%s\", \"role\": \"%s\"", status, node_is_replica(r->node) ? "slave" : "master");
     if (node_is_cluster(r->node))
         buf_append_format(&a->body, ", \"cluster_state\": \"%s\"", why == NULL && up ? "ok" : "fail");
+    if (causes != 0)
+        buf_append_format(&a->body, ", \"causes\": \"%s\"", health_causes_text(causes, text));
     buf_append_str(&a->body, "}\n");
 }
 
+/* A restart cures no disk, and it would end a master that still serves from memory. */
 void http_live(const struct http_request *r, struct http_answer *a)
 {
     (void)r;

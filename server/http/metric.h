@@ -43,8 +43,8 @@ struct metric {
     const char *help;
 };
 
-extern const struct metric metrics_own[], metrics_redis[], metrics_labelled[], metrics_group[];
-extern const size_t metrics_own_count, metrics_redis_count, metrics_labelled_count, metrics_group_count;
+extern const struct metric metrics_own[], metrics_redis[], metrics_labelled[], metrics_health[], metrics_group[];
+extern const size_t metrics_own_count, metrics_redis_count, metrics_labelled_count, metrics_health_count, metrics_group_count;
 
 /*
  * One sample: sample_begin, any number of sample_label, sample_end.

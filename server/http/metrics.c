@@ -10,6 +10,7 @@
 #include "server/http/answer.h"
 #include "server/http/metric.h"
 #include "server/http/text.h"
+#include "server/node/health.h"
 #include "server/node/node.h"
 #include "server/run/registry.h"
 #include "server/stat/info.h"
@@ -310,11 +311,25 @@ static void scrape_commands(struct scrape *s)
     }
 }
 
+static void write_health(struct scrape *s)
+{
+    const struct slice section = SLICE_LITERAL("health");
+    struct buf text = {0};
+
+    info_text(s->node, &section, 1, &text);
+    fields_parse(&s->info, &text);
+    write_metrics(s, metrics_health, metrics_health_count);
+    fields_free(&s->info);
+}
+
 void http_metrics(const struct http_request *r, struct http_answer *a)
 {
     struct scrape s = {.node = r->node, .out = &a->body};
 
     a->type = HTTP_METRICS;
+    write_health(&s);
+    if (node_health_is_stalled(r->node)) /* the other figures need locks and the disk */
+        return;
     scrape_info(&s);
     scrape_commands(&s);
     write_metrics(&s, metrics_own, metrics_own_count);

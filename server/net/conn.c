@@ -149,6 +149,7 @@ void conn_close(struct conn *c)
         conn_held_closed(c);
     tls_free(c->tls);
     c->tls = NULL;
+    client_forget_socket(c->client);
     close(c->fd);
     c->fd = -1;
     if (c->state == CONN_HELD)
@@ -202,6 +203,7 @@ void conn_open(struct worker *w, int fd, unsigned flags, void *tls)
         log_event(LOG_WARNING, "client refused: cannot add its socket to the event loop");
         c->handles = 1;
         c->dead = true;
+        client_forget_socket(c->client);
         close(fd);
         c->client->conn = NULL;
         client_gone(c->client);

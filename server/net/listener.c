@@ -18,6 +18,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "server/client/fence.h"
 #include "server/client/peer.h"
 #include "server/conf/config.h"
 #include "server/net/net_priv.h"
@@ -176,6 +177,8 @@ static enum err add_socket(struct listener *l, int fd, unsigned flags)
     socket->fd = fd;
     socket->flags = flags;
     socket->poll.data = socket;
+    if (l->options.accept == NULL)
+        clients_add_listener(l->options.node->clients, fd);
     if (!l->paused)
         uv_poll_start(&socket->poll, UV_READABLE, on_ready);
     return OK;
@@ -387,6 +390,7 @@ void listener_close(struct listener *l)
     uv_close((uv_handle_t *)&l->retry, retry_closed);
     for (size_t i = 0; i < l->count; i++) {
         uv_close((uv_handle_t *)&l->sockets[i].poll, socket_closed);
+        clients_remove_listener(l->options.node->clients, l->sockets[i].fd);
         close(l->sockets[i].fd);
     }
 }

@@ -8,14 +8,17 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "base/thread.h"
 #include "persistence/wal.h"
 #include "server/client/clients.h"
+#include "server/client/fence.h"
 #include "server/net/conn_priv.h"
 #include "server/net/syncer.h"
 #include "server/net/tls.h"
@@ -340,6 +343,7 @@ static void on_cron(uv_timer_t *timer)
     static _Thread_local unsigned round;
     struct conn *next;
 
+    progress_loop_turn();
     worker_fresh(w);
     if (w->held_count > 0)
         retry_held(w);
@@ -436,8 +440,15 @@ enum err workers_start(struct node *n, size_t count, struct workers **out)
 
 void workers_adopt(struct workers *all, int fd, unsigned flags, void *tls)
 {
-    struct message *m = message_new(MESSAGE_SOCKET, NULL);
+    struct message *m;
 
+    if (clients_are_fenced(all->node->clients)) { /* the worker may hang */
+        atomic_fetch_add(&all->node->clients->rejected, 1);
+        tls_free(tls);
+        close(fd);
+        return;
+    }
+    m = message_new(MESSAGE_SOCKET, NULL);
     atomic_fetch_add(&all->node->clients->count, 1);
     atomic_fetch_add(&all->node->clients->accepted, 1);
     m->fd = fd;

@@ -9,6 +9,7 @@
 
 #include "engine/set/slot/journal.h"
 #include "server/node/commit_gate.h"
+#include "server/node/health_state.h"
 #include "server/node/node.h"
 
 struct waiting;
@@ -106,6 +107,7 @@ struct node {
     void *read_context;
 
     /* Any thread */
+    struct health_state health;
     atomic_int_fast64_t observe_from_us, observe_from_bytes; /* negative: never */
     atomic_bool replica, witness;
     atomic_bool loading;                 /* recovery runs; what it makes (cluster_service, route) may not be looked at */

@@ -120,6 +120,7 @@ static const struct {
     {"keyspace", "Keyspace", BY_DEFAULT, info_keyspace},
     {"archive", "Archive", BY_DEFAULT, NULL},
     {"backup", "Backup", BY_DEFAULT, NULL},
+    {"health", "Health", BY_DEFAULT, NULL},
     {"integrity", "Integrity", BY_DEFAULT, NULL},
     {"cairn", "Cairn", BY_DEFAULT, info_cairn},
     {"events", "Events", BY_NAME, NULL},

@@ -56,6 +56,8 @@ static const struct selection {
     {"backup", "archive_failed ", NULL, NULL},
     {"backup", "archive_works_again ", NULL, NULL},
     {"backup", "archive_gap ", NULL, NULL},
+    {"health", "health_changed ", NULL, " waiting_for="},
+    {"health", "health_fenced=", NULL, ":"},
     {"disk", "log_space_low=", NULL, " dir="},
 };
 

@@ -13,7 +13,8 @@ C_FILES_MAX = 36        # in one folder; about 30 is large
 ENGINE = ["engine/key", "engine/store", "engine/set", "engine/json", "engine/type"]
 # The server's libraries in their order: each may use those before it.
 SERVER = ["server/conf", "server/node", "server/client", "server/run", "server/net", "server/stat", "server/acl", "server/pubsub",
-          "server/script", "server/integrity", "server/replication", "server/snapshot", "server/cluster", "server/group", "server/proxy",
+          "server/script", "server/integrity", "server/watchdog",
+          "server/replication", "server/snapshot", "server/cluster", "server/group", "server/proxy",
           "server/sentinel", "server/migration", "server/http", "server/cmd", "server/import", "server"]
 BELOW_SERVER = {"base", *ENGINE, "persistence", "cluster"}
 

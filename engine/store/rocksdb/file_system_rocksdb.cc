@@ -10,6 +10,7 @@
 #include "engine/store/rocksdb/read_watch.h"
 #include "engine/store/rocksdb/rocksdb_structs.h"
 #include "engine/store/rocksdb/table_file.h"
+#include "engine/store/rocksdb/watched_file.h"
 
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
@@ -164,6 +165,8 @@ class Files : public rocksdb::FileSystemWrapper
 #endif
         const rocksdb::IOStatus status = FileSystemWrapper::NewWritableFile(name, options, out, debug);
 
+        if (status.ok())
+            *out = std::make_unique<WatchedFile>(std::move(*out));
         return status.ok() && import_files_left > 0 ? sync_folder_of(name, debug) : status; /* a copy, where there are no links */
     }
 

@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/progress.h"
 #include "base/spool.h"
 #include "engine/store/rocksdb/direct_read.h"
 #include "engine/store/rocksdb/point_reads.h"
@@ -106,6 +107,16 @@ bool table_file_is_near(void)
     return near_only;
 }
 
+static ssize_t read_waiting(int fd, struct iovec to, uint64_t offset)
+{
+    ssize_t n;
+
+    progress_begin(PROGRESS_STORE_READ, to.iov_len);
+    n = pread(fd, to.iov_base, to.iov_len, (off_t)offset);
+    progress_end();
+    return n;
+}
+
 /* A read that may not wait and finds the page cache lacking starts the disk (Linux 5.9 and later). */
 static ssize_t read_now(const struct table_file *f, uint64_t offset, size_t size, uint8_t *to, bool may_wait)
 {
@@ -113,8 +124,7 @@ static ssize_t read_now(const struct table_file *f, uint64_t offset, size_t size
 
     while (got < size) {
         struct iovec rest = {to + got, size - got};
-        ssize_t n = may_wait ? pread(f->fd, rest.iov_base, rest.iov_len, (off_t)(offset + got))
-                             : preadv2(f->fd, &rest, 1, (off_t)(offset + got), RWF_NOWAIT);
+        ssize_t n = may_wait ? read_waiting(f->fd, rest, offset + got) : preadv2(f->fd, &rest, 1, (off_t)(offset + got), RWF_NOWAIT);
 
         if (n == 0 && !may_wait) { /* Linux 5.9 and 5.10 may return 0 for bytes that are not cached: see BUGS in readv(2) */
             errno = EAGAIN;
@@ -176,7 +186,9 @@ static size_t read_directly(struct gather *g)
             reads[count++] = (struct direct_read){
                 .fd = fd, .alignment = atomic_load(&b->file->direct_alignment), .offset = b->offset, .size = b->size, .to = b->bytes};
         }
+        progress_begin(PROGRESS_STORE_READ, g->bytes);
         direct_read_all(reads, count);
+        progress_end();
         for (size_t i = 0; i < count; i++) {
             blocks[i]->whole = reads[i].done;
             whole += reads[i].done;

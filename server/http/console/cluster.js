@@ -13,7 +13,7 @@ const FAILED_NODE_MS = 500; // how long to wait for a node that the cluster has 
  * "down": the cluster has marked the node as failed. "unreachable": it has not, but the node does not answer this page.
  * "no permission": the node answers, but refuses INFO. "unknown": the page cannot ask the cluster.
  * @typedef {"online" | "loading" | "syncing" | "no link to master" | "damaged" | "lost its data" | "down" | "unreachable"
- *     | "no permission" | "unknown" | "stalled" | "no second copy" | "waiting"} State
+ *     | "no permission" | "unknown" | "stalled" | "no second copy" | "waiting" | "sick"} State
  *
  * @typedef {object} Node
  * @property {string} id

@@ -50,6 +50,10 @@ const SENTENCES = [
     [/^archive_failed error="?([^"]*).*/, "The log cannot be archived: $1", "bad"],
     [/^archive_works_again .*/, "The log is being archived again.", "good"],
     [/^archive_gap .*/, "The archived log has a gap. Take a backup.", "bad"],
+    [/^health_changed status=ok/, "The node is healthy again.", "good"],
+    [/^health_changed status=(.*)/, "The node is sick: $1.", "bad"],
+    [/^health_fenced=1/, "The sick master has closed its clients, so that a replica can take over.", "bad"],
+    [/^health_fenced=0/, "The node accepts clients again.", "good"],
     [/^log_space_low=1/, "The disk is nearly full, and writes are refused.", "bad"],
     [/^log_space_low=0/, "The disk has room again.", "good"],
 ];

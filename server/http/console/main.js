@@ -77,7 +77,8 @@ function membership(n) {
 
 /** @param {Node} n */
 function stateCell(n) {
-    const detail = n.state === "down" ? "" : n.reason || (n.state === "damaged" ? n.info.get("damage_last_error") : membership(n));
+    const cause = n.state === "sick" ? n.info.get("health_status")?.replace(/_/g, " ").replace(/,/g, ", ") : "";
+    const detail = n.state === "down" ? "" : n.reason || cause || (n.state === "damaged" ? n.info.get("damage_last_error") : membership(n));
     return element("div", {}, element("span", {className: severityOf(n)}, n.state), detail ? element("small", {}, detail) : "");
 }
 

@@ -12,7 +12,7 @@ export function severityOf(node) {
         return "good";
     if (node.state === "unknown")
         return "unknown";
-    return ["down", "unreachable", "damaged", "lost its data", "stalled"].includes(node.state) ? "bad" : "warning";
+    return ["down", "unreachable", "damaged", "sick", "lost its data", "stalled"].includes(node.state) ? "bad" : "warning";
 }
 
 /** "1 node down, 2 nodes syncing", or "" if all are online. @param {Node[]} nodes */

@@ -4,7 +4,7 @@
  * Only calls count whose name and path, as in "mkdir /data/store", match the wildcard pattern FAILING_CALL_PATTERN.
  *
  * The state is in the file that FAILING_CALL_FILE names, and is shared with child processes. Calls inside the C library, such as the reads
- * of stdio, are not seen. Neither is the server's own log.
+ * of stdio, are not seen. Neither are the server's own log and its disk probe.
  */
 #include <dirent.h>
 #include <dlfcn.h>
@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -48,8 +49,10 @@ __attribute__((constructor)) static void map_state(void)
 
 static bool path_fails(const char *call, const char *path)
 {
-    char text[sizeof state->failed] = "";
+    char text[sizeof state->failed] = "", thread[16] = "";
 
+    if (prctl(PR_GET_NAME, thread) == 0 && strcmp(thread, "disk-probe") == 0)
+        return false;
     if (state == NULL || strncmp(path, folder, strlen(folder)) != 0 || strstr(path, "server.log") != NULL)
         return false;
     (void)snprintf(text, sizeof text, "%s %s", call, path + strlen(folder));

@@ -5,9 +5,19 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+/* The server tests its disk at times of its own, which must not change the count. */
+static int is_probe(void)
+{
+    char name[16] = "";
+
+    return prctl(PR_GET_NAME, name) == 0 && strcmp(name, "disk-probe") == 0;
+}
 
 static void wait_for_permission(void)
 {
@@ -17,7 +27,7 @@ static void wait_for_permission(void)
 
     while (path != NULL && stat(path, &file) == 0) {
         if (file.st_size > 0) {
-            if (atomic_fetch_add(&syncs, 1) + 1 >= file.st_size)
+            if (!is_probe() && atomic_fetch_add(&syncs, 1) + 1 >= file.st_size)
                 kill(getpid(), SIGKILL);
             return;
         }

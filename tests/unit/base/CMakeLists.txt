@@ -1,4 +1,5 @@
 unit_test(array SOURCES test_array.c USES base)
+unit_test(progress SOURCES test_progress.c USES base)
 unit_test(background SOURCES test_background.c USES base)
 unit_test(machine SOURCES test_machine.c USES base)
 unit_test(net_client SOURCES test_net_client.c USES base_net)

@@ -12,6 +12,7 @@ unit_test(stats SOURCES test_stats.c USES server_run)
 unit_test(watch SOURCES test_watch.c USES server_whole)
 unit_test(admin SOURCES test_admin.c USES server_whole)
 unit_test(busy SOURCES test_busy.c USES server_run)
+unit_test(stall SOURCES test_stall.c USES server_watchdog)
 unit_test(commit_gate SOURCES test_commit_gate.c ../persistence/wal_fixture.c ../persistence/fake_vfs.c ../persistence/wal_help.c
     USES server_node persistence)
 unit_test(copy_frame SOURCES test_copy_frame.c ${CMAKE_SOURCE_DIR}/server/replication/wire/full_sync_frame.c
