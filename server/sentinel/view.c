@@ -5,8 +5,6 @@
  */
 #include "server/sentinel/view.h"
 
-#include "server/conf/group_directives.h"
-
 static bool is_same_node(const struct group_view_node *a, const struct group_view_node *b)
 {
     return a->listed_port == b->listed_port && strcmp(a->host, b->host) == 0;
@@ -73,7 +71,7 @@ const char *sentinel_role_name(enum sentinel_role role)
 void sentinel_instance_name(const struct sentinel_view *view, const struct sentinel_instance *instance, struct buf *out)
 {
     if (instance->role == SENTINEL_REPLICA)
-        group_directives_print_address(out, instance->node->host, instance->port);
+        buf_append_format(out, strchr(instance->node->host, ':') != NULL ? "[%s]:%u" : "%s:%u", instance->node->host, instance->port);
     else
         buf_append_str(out, instance->role == SENTINEL_MASTER ? view->group.name : instance->node->id);
 }
