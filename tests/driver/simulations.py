@@ -10,6 +10,7 @@ SYNC_PLANTS = ("replica_unsynced master_unsynced any_replica ack_any_term read_u
                "lease_forgotten held_kept outsider_stands old_record_wins promise_volatile store_old_term follow_old_term "
                "no_first_record resume drop_early below_minimum join_behind join_at_commit join_late witnesses_jump changes_overlap "
                "witness_forgets no_copy_id off_at_once").split()
+SICK_PLANTS = "no_proof no_hold_down no_fence needs_disk one_observer sick_drops restarts_ignored".split()
 SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
 
 # The search for a planted bug stops at the first history that shows it. For these rare ones it starts at a seed that is known to do so.
@@ -23,6 +24,7 @@ RANGES = [
     ("simulated failovers keep their promises", "--failover", 300, 10000),
     ("simulated slot moves between synchronous shards lose no write", "--sync --moving", 30, 300),
     ("simulated synchronous shards lose no write and serve no stale read", "--sync", 100, 1000),
+    ("simulated sick masters are replaced in time, and no others", "--sync --sick", 200, 1000),
     ("the simulated cluster keeps its promises", "", 50, 300),
     ("a simulated new cluster agrees in time", "--creating", 50, 1000),
     ("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),
@@ -76,6 +78,7 @@ EXTENDED = [
     *_planted("--moving", 1200, [1024, 4096, 8192, 16384, 32768, 65536, 131072, 524288]),
     *_planted("--last-copy", 2000, [1, 2, 4]),
     *_planted("--sync", 10000, SYNC_PLANTS),
+    *_planted("--sync --sick", 10000, SICK_PLANTS),
     *_planted("--sync --moving", 10000, SYNC_MOVING_PLANTS),
 ]
 SANITIZED = [("the simulated cluster is clean under the address sanitizer", "--seeds 1..20")]

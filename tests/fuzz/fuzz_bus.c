@@ -13,6 +13,8 @@
  *   6  a SYNC message: sender and link as in 1, type, request, term and verdict in a byte each, then the text of a record
  *   7  the driver's side of synchronous replication: what happens, a node and a number in a byte each, then the text of a record
  *   8  a PING or PONG of a node that can be a witness: sender and link as in 1, then its role, epoch and slots in a byte each
+ *  20  a PING or PONG with a health note: the four bytes of 8, then bytes that are XORed into a valid note
+ *  21  the driver reports its health in a byte, which also turns health-timeout on
  *
  * The core must neither crash nor contradict itself, and its nodes.conf must load again.
  */
@@ -162,6 +164,36 @@ static void witness_ping(struct play *p, struct slice bytes)
     message_from(p, bytes.data[0], &b);
 }
 
+static void health_ping(struct play *p, struct slice bytes)
+{
+    enum { NOTE_SIZE = 56 };
+    uint8_t slots[CODEC_SLOTS_SIZE] = {bytes.data[3]};
+    struct codec_header h = {.type = bytes.data[1] % 2, .mflags = CODEC_MFLAG_EXTENSIONS, .features = CODEC_FEATURE_HEALTH,
+                             .config_epoch = bytes.data[2], .slots = slots};
+    struct buf b = {0};
+
+    memset(h.master, "\0ab0"[bytes.data[1] / 2 % 4], CLUSTER_ID_SIZE);
+    codec_write_header(&b, &h);
+    codec_write_extension_health(&b, &(struct health_note){.started = 1, .sent = p->now, .accepted = p->now, .checked = p->now});
+    for (size_t i = 0; i < NOTE_SIZE && 4 + i < bytes.size; i++)
+        b.data[b.size - NOTE_SIZE + i] ^= bytes.data[4 + i];
+    codec_finish(&b, 0, 1);
+    b.data[0] = bytes.data[0];
+    message(p, buf_slice(&b), true);
+    buf_free(&b);
+}
+
+static void health_report(struct play *p, uint8_t causes)
+{
+    const struct node *master = p->core->myself->master;
+    struct cluster_replication report = {.master = master != NULL ? master->id : NULL, .whole = true, .health = causes, .proven = true};
+    struct cluster_config config = p->core->config;
+
+    config.health_timeout_ms = 500;
+    step(p, (struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &config});
+    step(p, (struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &report});
+}
+
 static void sync_driver(struct play *p, struct slice bytes)
 {
     enum { REPORT = SYNC_EVENT_RESET + 1, TURN_ON, CHOICES };
@@ -269,6 +301,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         case 8:
             if (length >= 4)
                 witness_ping(&p, bytes);
+            break;
+        case 20:
+            if (length >= 4)
+                health_ping(&p, bytes);
+            break;
+        case 21:
+            if (length > 0)
+                health_report(&p, bytes.data[0]);
             break;
         default:
             frames(&p, bytes);

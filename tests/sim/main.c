@@ -8,6 +8,7 @@
  *     sim --moving --seeds 1..999   histories about atomic migrations; --all-cells: and every fault struck at every step
  *     sim --moving --seed 17 --watch 8294  one of its slots (groups at 100, 4196, 8292, 12388), as every node sees it
  *     sim --sync --moving           slots move between synchronous shards meanwhile
+ *     sim --sync --sick             disks hang or fill up, ports are blocked and processes crash in a loop, also in asynchronous shards
  *     sim --sync --new-masters      most faults are failovers, and the winner often loses its disk at once
  *     sim --sync --seeds 1..999     histories of synchronous shards; --plant takes a name here (sync/plants.c)
  *     sim --creating --seeds 1..99  new clusters: how soon all nodes know the slots, the replicas and a failover
@@ -44,6 +45,7 @@ struct arguments {
     bool failover, moving, creating, large, last_claim, last_copy, lost_election, sync, new_masters, all_cells;
     const struct plant *plant; /* of --sync */
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
+    bool sick;                 /* of --sync */
     bool keep_going;           /* after a violation */
     enum outage outage;
     int watch; /* a slot of --moving; -1: none */
@@ -66,7 +68,7 @@ struct totals {
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] | --creating | --measure |\n"
+    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating | --measure |\n"
                     "            --large | --last-claim | --last-copy | --lost-election | --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
@@ -115,6 +117,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->moving = true;
         else if (strcmp(argv[i], "--sync") == 0)
             a->sync = true;
+        else if (strcmp(argv[i], "--sick") == 0)
+            a->sick = true;
         else if (strcmp(argv[i], "--keep-going") == 0)
             a->keep_going = true;
         else if (strcmp(argv[i], "--creating") == 0)
@@ -215,7 +219,7 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     static struct sync_result r;
 
     r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .moving = a->moving,
-                                            .new_masters = a->new_masters, .verbose = a->options.verbose});
+                                            .new_masters = a->new_masters, .sick = a->sick, .verbose = a->options.verbose});
     t->sync.faults += r.counts.faults;
     t->sync.replies += r.counts.replies;
     t->sync.terms += r.counts.terms;
@@ -224,6 +228,8 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     t->sync.drops += r.counts.drops;
     t->sync.rewinds += r.counts.rewinds;
     t->sync.moves += r.counts.moves;
+    if (r.hang_patiences > 0)
+        t->times[t->time_count++] = r.hang_patiences;
     t->doomed += r.doomed;
     raise(&t->settled_max_ms, r.settled_ms);
     t->steps += r.steps;
@@ -313,6 +319,10 @@ static bool print_totals(const struct arguments *a, struct totals *t, double sec
         printf("%llu faults, %llu replies checked, %llu terms, %llu promotions, %llu joins, %llu drops, %llu rewinds, %llu histories "
                "beyond repair, settled at most %.1f s after healing, in %.1f s\n", t->sync.faults, t->sync.replies, t->sync.terms,
                t->sync.promotions, t->sync.joins, t->sync.drops, t->sync.rewinds, t->doomed, (double)t->settled_max_ms / 1000, seconds);
+        qsort(t->times, n, sizeof *t->times, by_value);
+        if (n > 0)
+            printf("service after a hang, in patiences: median %.2f, 99 %% %.2f, most %.2f\n", t->times[n / 2], t->times[n * 99 / 100],
+                   t->times[n - 1]);
         return true;
     }
     if (a->creating) {

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { START_S = 1700000000, HOLD_STEP_MS = 50 };
+enum { START_S = 1700000000, HOLD_STEP_MS = 50, DISK_POLL_MS = 200 };
 
 /* ---- Nodes ---- */
 
@@ -105,6 +105,7 @@ static void crash(struct world *w, struct sim_node *n, bool silent)
     n->end_count = 0;
     n->life++;
     n->frozen_until = 0;
+    n->unfinished.count = 0;
     cluster_free(n->core);
     n->core = NULL;
     if (w->observer.crashed != NULL)
@@ -176,19 +177,40 @@ static bool obey(struct world *w, struct sim_node *n, const struct cluster_actio
     return true;
 }
 
-/* One step and what follows from it; false if the node crashed on the way. */
-static bool step(struct world *w, struct sim_node *n, const struct cluster_event *event, struct cluster_reply *reply)
+/* False if the node has crashed on the way, or waits for its disk. The actions stay valid, because it takes no step meanwhile. */
+static bool obey_all(struct world *w, struct sim_node *n, struct cluster_actions todo)
 {
-    struct cluster_actions todo = cluster_step(n->core, event, local_now(w, n));
-
-    w->steps++;
-    if (w->observer.stepped != NULL)
-        w->observer.stepped(w->observer.context, n);
-    for (size_t i = 0; i < todo.count; i++) {
-        if (!obey(w, n, &todo.list[i])) {
+    n->unfinished.count = 0;
+    for (; todo.count > 0; todo.list++, todo.count--) {
+        if (todo.list->type == CLUSTER_PERSIST && n->disk_hangs) {
+            n->unfinished = todo;
+            n->frozen_until = w->now + DISK_POLL_MS;
+            heap_push(w, (struct event){.time = n->frozen_until, .type = EVENT_RESUME, .node = n->index, .life = n->life});
+            return false;
+        }
+        if (!obey(w, n, todo.list)) {
             world_crash(w, n->index);
             return false;
         }
+    }
+    return true;
+}
+
+/* One step and what follows from it; false if it was not completed. */
+static bool step(struct world *w, struct sim_node *n, const struct cluster_event *event, struct cluster_reply *reply)
+{
+    struct cluster_actions todo;
+
+    if (n->unfinished.count > 0)
+        return false;
+    todo = cluster_step(n->core, event, local_now(w, n));
+    w->steps++;
+    if (w->observer.stepped != NULL)
+        w->observer.stepped(w->observer.context, n);
+    if (!obey_all(w, n, todo)) {
+        if (w->options.verbose && n->core != NULL)
+            printf("%8lld node %u waits for its disk\n", (long long)w->now, n->index);
+        return false;
     }
     if (reply != NULL)
         *reply = todo.reply;
@@ -429,7 +451,8 @@ static bool hold(struct world *w, struct event *e)
 {
     struct conn *conn = e->conn;
 
-    if (conn == NULL || !network_cut(&w->network, conn->side[1 - e->side].node, conn->side[e->side].node))
+    if (conn == NULL || !(network_cut(&w->network, conn->side[1 - e->side].node, conn->side[e->side].node) ||
+                          (e->side == 1 && w->nodes[conn->side[0].node].cannot_dial)))
         return false;
     e->time = (w->now / HOLD_STEP_MS + 1) * HOLD_STEP_MS; /* the same for all that are held, so that order is kept */
     if (e->conn->side[e->side].last_arrival < e->time)
@@ -446,7 +469,7 @@ static bool postpone(struct world *w, struct event *e)
     if (e->conn == NULL && e->type != EVENT_TICK)
         return false;
     n = &w->nodes[e->conn != NULL ? e->conn->side[e->side].node : e->node];
-    if (n->frozen_until <= w->now)
+    if (n->frozen_until <= w->now && n->unfinished.count == 0)
         return false;
     e->time = n->frozen_until;
     if (e->conn != NULL && e->conn->side[e->side].last_arrival < e->time)
@@ -483,6 +506,11 @@ static void handle(struct world *w, struct event *e)
         break;
     case EVENT_MESSAGE:
         on_message(w, e);
+        break;
+    case EVENT_RESUME:
+        n = &w->nodes[e->node];
+        if (n->life == e->life)
+            obey_all(w, n, n->unfinished);
         break;
     case EVENT_RESTART:
         n = &w->nodes[e->node];

@@ -51,6 +51,10 @@ struct sim_node {
     bool has_unsynced;
     bool powerless;       /* its machine is off: a connection to it is not even refused */
     msec_t frozen_until;  /* its process is stopped: events for it wait until then */
+    bool disk_hangs;      /* a PERSIST freezes the process until this is cleared */
+    bool cannot_dial;     /* nothing arrives that it sends on its outbound bus links */
+    bool port_blocked, reaches_no_port; /* connections to its client port, or from it to any client port, get no answer */
+    struct cluster_actions unfinished;  /* the rest of a step that waits for the disk */
     uint64_t next_inbound;
     struct world_end *ends; /* sorted by link */
     size_t end_count, end_capacity;

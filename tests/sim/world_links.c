@@ -100,7 +100,7 @@ void links_connect(struct world *w, struct sim_node *n, const struct cluster_act
     struct conn *conn = calloc(1, sizeof *conn);
     msec_t at;
 
-    check(conn != NULL && target < w->options.nodes && a->port == WORLD_BUS_PORT);
+    check(conn != NULL && target < w->options.nodes && (a->port == WORLD_BUS_PORT || a->port == WORLD_CLIENT_PORT));
     conn->side[0].node = n->index;
     conn->side[0].life = n->life;
     conn->side[0].link = a->link;
@@ -112,8 +112,10 @@ void links_connect(struct world *w, struct sim_node *n, const struct cluster_act
         return; /* a SYN into the void: the core gives up by itself */
     if (network_chance(&w->network, w->network.options.refuse_per_mille))
         links_schedule(w, EVENT_FAILED, conn, 0, at);
-    else
+    else if (a->port == WORLD_BUS_PORT)
         links_schedule(w, EVENT_ARRIVE, conn, 1, at);
+    else if (w->nodes[target].core != NULL && !w->nodes[target].port_blocked && !n->reaches_no_port)
+        links_schedule(w, EVENT_UP, conn, 0, at + network_delay(&w->network)); /* the target's kernel accepts it */
 }
 
 void links_transmit(struct world *w, struct sim_node *n, link_t link, struct slice bytes)

@@ -31,6 +31,7 @@ enum event_type {
     EVENT_DOWN,
     EVENT_MESSAGE,
     EVENT_RESTART,
+    EVENT_RESUME,
 };
 
 struct event {

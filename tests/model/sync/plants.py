@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 class Plant(NamedTuple):
     part: str       # the part of the model that finds it
-    rule: int
+    rule: int | str  # a name such as N5 is a rule of cluster.md
     text: str       # what the broken variant does
 
 
@@ -61,6 +61,15 @@ PLANTS = {
     "orphan_votes": Plant("votes", 7, "a member needs votes although most voters report its master as gone"),
     "handover_votes": Plant("votes", 7, "a member needs votes although its master has asked to be replaced"),
     "takeover_votes": Plant("votes", 7, "a member needs votes after TAKEOVER"),
+    "restarts_ignored": Plant("health", "N2", "nobody counts a master's restarts"),
+    "one_observer": Plant("health", "N3", "one replica's failure to connect makes a port count as blocked"),
+    "no_proof": Plant("health", "N4", "a replica offers to take over without proving its health"),
+    "needs_dialing": Plant("health", "N5", "a sick master speaks only on links that it has dialed"),
+    "no_fence": Plant("health", "N6", "a master goes on serving after it has accepted an offer"),
+    "accepted_for_ever": Plant("health", "N6", "an acceptance outlasts the fence"),
+    "no_hold_down": Plant("health", "N7", "a shard forgets that it has just replaced a sick master"),
+    "needs_disk": Plant("health", "N8", "a sick master saves something before it reports its sickness"),
+    "sick_drops": Plant("health", "N9", "a sick master drops its healthy replica"),
     "finish_early": Plant("move", 14, "FINISH leaves before the mark is committed"),
     "leaving_reads": Plant("move", 14, "the source serves reads of a leaving slot"),
     "answer_unheld": Plant("move", 14, "the target answers before its decision is committed"),

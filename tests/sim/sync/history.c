@@ -176,6 +176,12 @@ static struct scene *scene_new(const struct sync_options *options)
     draw_servers(scene);
     faults_draw(scene, options->new_masters);
     w = draw_world(scene);
+    if (options->sick) {
+        outbreak_draw(scene);
+        w.planted_bugs = scene->plant.cluster_bugs;
+        w.crash_per_million_actions = 0;
+        w.network.delay_max_ms = w.network.delay_min_ms + w.network.delay_max_ms / 4;
+    }
     if (scene->verbose)
         printf("%u shards on %u nodes, node timeout %lld ms, sync-min-copies %u\n", scene->layout.masters, scene->layout.nodes,
                (long long)scene->node_timeout_ms, scene->min_copies);
@@ -210,7 +216,7 @@ static void run_for(struct scene *scene, msec_t duration_ms)
         oracle_inspect(scene);
         if (now % FAULTS_TURN_MS == 0 && scene->faults.active)
             faults_turn(scene);
-        if (now % ADMIN_TURN_MS == 0)
+        if (now % ADMIN_TURN_MS == 0 && !scene->outbreak.checks)
             admin_turn(scene);
     }
 }
@@ -287,6 +293,16 @@ static msec_t wait_for(struct scene *scene, const char *after, condition *holds)
     return world_now(scene->world) - since;
 }
 
+void history_run_for(struct scene *scene, int64_t duration_ms)
+{
+    run_for(scene, duration_ms);
+}
+
+void history_settle(struct scene *scene, const char *after)
+{
+    wait_for(scene, after, all_is_well);
+}
+
 /* With three voters or more, a synchronous shard that has a member to spare survives the death of any node. */
 static void lose_one_more(struct scene *scene)
 {
@@ -316,10 +332,8 @@ static void print_tables(const struct scene *scene)
     }
 }
 
-struct sync_result sync_history(const struct sync_options *options)
+static void play_faults(struct scene *scene, const struct sync_options *options)
 {
-    struct scene *scene = scene_new(options);
-    struct sync_result result = {.nodes = scene->layout.nodes};
     msec_t faults_ms = options->seconds != 0 ? options->seconds * (msec_t)1000 : 3000 + (msec_t)scene_below(scene, 5000);
 
     if (!scene_one_in(scene, 5)) /* otherwise the faults strike while the mode is being turned on */
@@ -330,13 +344,26 @@ struct sync_result sync_history(const struct sync_options *options)
     }
     scene->faults.active = true;
     run_for(scene, faults_ms);
+}
+
+struct sync_result sync_history(const struct sync_options *options)
+{
+    struct scene *scene = scene_new(options);
+    struct sync_result result = {.nodes = scene->layout.nodes};
+
+    if (options->sick) {
+        outbreak_play(scene);
+        result.hang_patiences = (double)scene->hang_ms / (double)scene->patience_ms;
+    } else {
+        play_faults(scene, options);
+    }
     if (!scene->checker.failed)
         faults_end(scene);
     if (scene->faults.doomed || options->plant != NULL) { /* a planted bug must break safety; a stall does not count */
         run_for(scene, 4 * scene->node_timeout_ms + STARTUP_DELAY_MS);
     } else {
         result.settled_ms = wait_for(scene, "the last fault", all_is_well);
-        if (!scene->checker.failed && scene_one_in(scene, 4))
+        if (!scene->checker.failed && !options->sick && scene_one_in(scene, 4))
             lose_one_more(scene);
     }
     if (scene->checker.failed && scene->verbose)

@@ -19,6 +19,7 @@ struct sync_options {
     const struct plant *plant; /* NULL: none */
     bool moving;               /* slots move between the shards (mover.h) */
     bool new_masters;          /* the faults aim at masters that have just been promoted (faults.h) */
+    bool sick;                 /* nodes fall sick (outbreak.h) */
     bool verbose;
 };
 
@@ -33,9 +34,17 @@ struct sync_result {
     bool doomed; /* the faults destroyed more than a shard can survive, so it did not have to serve again */
     struct sync_counts counts;
     int64_t simulated_ms, settled_ms;
+    double hang_patiences; /* from the hang of a master until its shard was served again; 0: none hung */
     uint64_t steps;
 };
 
 struct sync_result sync_history(const struct sync_options *options);
+
+struct scene;
+
+void history_run_for(struct scene *scene, int64_t duration_ms);
+
+/* Runs until every shard serves with all its replicas. `after` names the last event, for the message if that never happens. */
+void history_settle(struct scene *scene, const char *after);
 
 #endif

@@ -205,7 +205,7 @@ static void lead(struct server *s)
     sync_peers_tick(&p->peers, &moment);
     commit(s);
     sync_peers_note_end(&p->peers, join_position(s));
-    while (p->view.term == term && sync_peers_request(&p->peers, &moment, &request)) {
+    while (p->view.term == term && !server_waits_for_disk(s) && sync_peers_request(&p->peers, &moment, &request)) {
         request.term = term;
         server_ask(s, request);
         sync_peers_answered(&p->peers, &request, moment.now_us);
@@ -217,6 +217,8 @@ static void excuse_replicas(struct server *s)
 {
     msec_t gap_ms = server_clock(s) - s->p.turned_at - (s->p.view.leading ? TURN_LATE_MS : 0);
 
+    if (s->p.syncing != 0 && sickness_delays_sync(s, s->p.synced_at))
+        gap_ms = server_clock(s) - s->p.turned_at;
     if (gap_ms > 0)
         sync_peers_excuse(&s->p.peers, gap_ms * 1000, clock_us(s));
     s->p.turned_at = server_clock(s);

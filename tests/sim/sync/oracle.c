@@ -109,8 +109,10 @@ void oracle_reply(struct scene *scene, const struct server *s, const struct answ
     struct oracle_shard *o = &scene->oracle.shards[reply->shard];
     bool on_master = s->p.master == NOBODY, claims = claims_guarantee(scene, s);
 
-    if (reply->is_write)
+    if (reply->is_write) {
         o->served = reply->began;
+        outbreak_on_write(scene, s->index, reply->shard);
+    }
     if (!o->guaranteed && claims && on_master)
         begin_guarantee(scene, s, reply->shard);
     if (!o->guaranteed || !(claims || on_master))

@@ -3,6 +3,7 @@
  */
 #include "plants.h"
 
+#include "cluster/model/step.h"
 #include "cluster/sync/sync.h"
 
 #include <string.h>
@@ -36,6 +37,13 @@ static const struct plant plants[] = {
     {"witness_forgets", .core_bugs = SYNC_BUG_WITNESS_FORGETS},
     {"no_copy_id", .core_bugs = SYNC_BUG_NO_COPY_ID},
     {"off_at_once", .core_bugs = SYNC_BUG_OFF_AT_ONCE},
+    {"no_proof", .cluster_bugs = CLUSTER_BUG_NO_PROOF},
+    {"no_hold_down", .cluster_bugs = CLUSTER_BUG_NO_HOLD_DOWN},
+    {"no_fence", .cluster_bugs = CLUSTER_BUG_NO_FENCE},
+    {"needs_disk", .cluster_bugs = CLUSTER_BUG_NEEDS_DISK},
+    {"one_observer", .cluster_bugs = CLUSTER_BUG_ONE_OBSERVER},
+    {"sick_drops", .cluster_bugs = CLUSTER_BUG_SICK_DROPS},
+    {"restarts_ignored", .cluster_bugs = CLUSTER_BUG_RESTARTS_IGNORED},
     {"finish_early", .server_bug = SERVER_BUG_FINISH_EARLY},
     {"leaving_reads", .server_bug = SERVER_BUG_LEAVING_READS},
     {"take_back", .server_bug = SERVER_BUG_TAKE_BACK},

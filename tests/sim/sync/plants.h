@@ -32,6 +32,7 @@ struct plant {
     const char *name;
     enum server_bug server_bug;
     unsigned core_bugs;
+    unsigned cluster_bugs; /* CLUSTER_BUG_*; only with --sick */
 };
 
 /* NULL if there is no such plant. */

@@ -10,6 +10,7 @@
 #include "history.h"
 #include "ledger.h"
 #include "oracle.h"
+#include "outbreak.h"
 #include "server.h"
 
 enum { SCENE_TEXT_MAX = 160 };
@@ -25,6 +26,7 @@ struct scene {
     /* Drawn from the seed. */
     msec_t node_timeout_ms, lease_ms, replica_timeout_ms;
     msec_t sync_max_ms, load_max_ms; /* how long a sync of the log and a rewind or full sync take */
+    msec_t patience_ms;              /* 0: nodes do not fall sick */
     unsigned min_copies;
     bool full_coverage, reads_when_down;
     unsigned write_one_in, read_one_in; /* turns of a server */
@@ -36,12 +38,14 @@ struct scene {
     struct oracle oracle;
     struct record_ledger ledger;
     struct faults faults;
+    struct outbreak outbreak;
     struct cargo cargo;
     struct mover mover;
     bool blackout; /* the crashes that happen now are power cuts */
 
     uint32_t writes, histories; /* the last ids that were given out */
     unsigned links;
+    msec_t hang_ms; /* how long a shard was not served after its master hung */
     struct sync_counts counts;
 };
 

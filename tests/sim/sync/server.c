@@ -18,6 +18,11 @@ bool server_is_up(const struct server *s)
     return world_node(s->scene->world, s->index)->core != NULL;
 }
 
+bool server_waits_for_disk(const struct server *s)
+{
+    return world_node(s->scene->world, s->index)->unfinished.count > 0;
+}
+
 msec_t server_clock(const struct server *s)
 {
     return world_clock(s->scene->world, s->index);
@@ -37,7 +42,7 @@ void server_report(struct server *s)
 {
     struct process *p = &s->p;
     msec_t lease_ms = p->lease_end - server_clock(s);
-    const struct cluster_replication r = {
+    struct cluster_replication r = {
         .master = p->master != NOBODY ? p->master_id : NULL,
         .offset = s->log.size,
         .whole = p->whole,
@@ -51,6 +56,8 @@ void server_report(struct server *s)
     };
 
     p->report_due = false;
+    if (s->scene->patience_ms != 0)
+        sickness_report(s, &r);
     world_event(s->scene->world, s->index, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
 }
 
@@ -67,6 +74,8 @@ void server_configure(struct server *s, struct cluster_options *options)
     options->config.replica_no_failover = s->no_failover;
     options->config.require_full_coverage = scene->full_coverage;
     options->config.allow_reads_when_down = scene->reads_when_down;
+    if (scene->patience_ms != 0)
+        outbreak_configure(scene, s->index, &options->config);
     s->p.config = options->config;
     s->p.master = NOBODY;
 }
@@ -129,6 +138,7 @@ static void promote(struct server *s)
 {
     if (s->p.master != NOBODY) {
         s->scene->counts.promotions++;
+        outbreak_on_promotion(s->scene, s->index);
         faults_on_promotion(s->scene, s->index);
     }
     replica_disconnect(s);
@@ -201,6 +211,10 @@ void server_obey(struct server *s, const struct cluster_action *a)
         s->p.pause_end = a->until_ms;
         s->p.pause_reported = false;
         break;
+    case CLUSTER_FENCE:
+        s->p.fenced = !a->ok;
+        s->p.held_count = 0;
+        break;
     case CLUSTER_OFFSET_WANTED:
         s->p.wanted = a->offset;
         break;
@@ -248,7 +262,7 @@ static void execute(struct server *s, unsigned shard, bool is_write)
     bool unheld = !is_write && scene_has_bug(scene, p->master == NOBODY ? SERVER_BUG_READ_UNHELD : SERVER_BUG_REPLICA_UNHELD);
     struct answer reply;
 
-    if (p->held_count == SERVER_HELD_MAX)
+    if (p->held_count == SERVER_HELD_MAX || sickness_refuses(s, is_write))
         return;
     if (is_write) {
         s->history = s->history != 0 ? s->history : ++scene->histories;
@@ -306,7 +320,7 @@ static void disk_turn(struct server *s)
     struct process *p = &s->p;
     msec_t now = world_now(s->scene->world);
 
-    if (p->syncing != 0 && now >= p->synced_at && now >= s->disk_stalled_until) {
+    if (p->syncing != 0 && now >= p->synced_at && now >= s->disk_stalled_until && !sickness_delays_sync(s, p->synced_at)) {
         s->log.synced = p->syncing;
         p->syncing = 0;
         replica_acknowledge(s);
@@ -341,17 +355,20 @@ static void receive_turn(struct server *s)
         else if (server_is_up(s))
             replica_receive(s, from, &packet);
         packet_fini(&packet);
+        if (server_waits_for_disk(s))
+            return;
     }
 }
 
 void server_turn(struct server *s)
 {
+    sickness_turn(s);
     if (server_is_up(s) && !world_is_running(s->scene->world, s->index))
         return;
     if (server_is_up(s)) /* first, so that a process that was frozen meets its clients before it hears any news */
         clients_turn(s);
     receive_turn(s);
-    if (!server_is_up(s))
+    if (!server_is_up(s) || server_waits_for_disk(s))
         return;
     disk_turn(s);
     pause_turn(s);
@@ -362,7 +379,7 @@ void server_turn(struct server *s)
         replica_turn(s);
     if (s->scene->moving && server_is_up(s))
         mover_turn(s);
-    if (s->p.dropped_due) {
+    if (s->p.dropped_due && !server_waits_for_disk(s)) {
         s->p.dropped_due = false;
         world_event(s->scene->world, s->index, &(struct cluster_event){.type = CLUSTER_EVENT_DROPPED, .slots = &s->slot, .slot_count = 1});
     }

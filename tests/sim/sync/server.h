@@ -11,6 +11,7 @@
 #include "mover.h"
 #include "oracle.h"
 #include "server/replication/sync/sync_peers.h"
+#include "sickness.h"
 #include "wire.h"
 
 enum { SERVER_TURN_MS = 10, SERVER_HELD_MAX = 32, NOBODY = -1 };
@@ -50,6 +51,8 @@ struct process {
     int master; /* NOBODY: this node is a master; its own number: the master has no address */
     char master_id[CLUSTER_ID_SIZE + 1];
     bool report_due;
+    bool fenced;
+    struct watchdog watchdog;
     bool dropped_due; /* CLUSTER_EVENT_DROPPED */
 
     size_t commit;
@@ -93,6 +96,7 @@ struct server {
 
     struct sync_member self; /* as of the last view; copy 0 from a loss of data until the next view */
     msec_t disk_stalled_until;
+    struct sickness sickness;
     struct process p;
 };
 
@@ -119,6 +123,7 @@ void server_empty(struct server *s);
 bool server_ask(struct server *s, struct sync_event event);
 
 bool server_is_up(const struct server *s);
+bool server_waits_for_disk(const struct server *s); /* in the middle of a step; its core takes no event meanwhile */
 msec_t server_clock(const struct server *s);
 void server_send(struct server *s, unsigned to, struct packet packet);
 

@@ -1,0 +1,35 @@
+/*
+ * outbreak.h - the histories of `sim --sync --sick`: who falls sick, and what the cluster must do about it while the sickness lasts.
+ *
+ * The guarantees of oracle.h hold throughout. Unless other faults strike too, so do these (docs/internals/cluster.md, N):
+ *
+ * (1) A shard with a healthy copy and a majority is served by a healthy master within a bounded time.
+ * (2) No master is replaced for a brief stall, for a fault of its replica or of another shard, or for a fault that all nodes have.
+ * (3) A sickness that follows the master's role causes ever rarer handovers.
+ * (4) A master acknowledges no write after its successor has been promoted.
+ * (5) An asynchronous master that can still send its stream loses no write in the handover.
+ * (6) A master with a hung disk and no better copy stays on the bus while other shards hold elections.
+ */
+#ifndef CAIRN_TESTS_SIM_SYNC_OUTBREAK_H
+#define CAIRN_TESTS_SIM_SYNC_OUTBREAK_H
+
+#include "oracle.h"
+
+struct outbreak {
+    const struct outbreak_plot *plot;
+    bool checks;                        /* (2), (4) and (5) apply */
+    unsigned masters[SCENE_SHARDS_MAX]; /* the last node that was promoted */
+    unsigned allowed[SCENE_SHARDS_MAX]; /* promotions */
+};
+
+/* Chooses the plot and adapts the settings to it, before the nodes start. */
+void outbreak_draw(struct scene *scene);
+void outbreak_configure(const struct scene *scene, unsigned node, struct cluster_config *config);
+
+/* Plays the plot, and heals all nodes. */
+void outbreak_play(struct scene *scene);
+
+void outbreak_on_promotion(struct scene *scene, unsigned node);
+void outbreak_on_write(struct scene *scene, unsigned node, unsigned shard);
+
+#endif
