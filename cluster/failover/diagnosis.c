@@ -13,6 +13,7 @@
 #include "cluster/failover/resign.h"
 #include "cluster/failover/standing.h"
 #include "cluster/model/action.h"
+#include "cluster/sync/quorum.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -45,7 +46,7 @@ static bool majority(const struct cluster *c, msec_t time, node_test *passes)
 
     if (sync_is_active(c) && !most_witnesses(c, &c->sync->own->record, time, passes))
         return false;
-    if (sync_is_active(c) && node_voters(c) <= 2)
+    if (quorum_record(c, c->myself) != NULL)
         return true;
     for (size_t i = 0; i < c->node_count && count < node_quorum(c); i++)
         count += node_is_voter(c->nodes[i]) && passes(c, c->nodes[i], time);
@@ -269,7 +270,11 @@ bool diagnosis_skips_record(const struct cluster *c, const struct sync_record *r
 
 bool diagnosis_allows_drop(struct cluster *c, const struct node *member, msec_t since)
 {
-    if (member == NULL || !node_share(c, member, CODEC_FEATURE_HEALTH) || (c->planted_bugs & CLUSTER_BUG_SICK_DROPS) != 0)
+    if ((c->planted_bugs & CLUSTER_BUG_SICK_DROPS) != 0)
+        return true;
+    if ((node_sickness(c->myself) & HEALTH_LOG_STALLED) != 0)
+        return false; /* it could commit nothing without the member either */
+    if (member == NULL || !node_share(c, member, CODEC_FEATURE_HEALTH))
         return true;
     if (member->master != c->myself || node_is(member, NODE_NOFAILOVER) || !round_reaches(c, member) || diagnosis_of(c, member) != 0)
         return true; /* it could not take over anyway */

@@ -96,6 +96,8 @@ struct resignation {
     msec_t force_at;     /* when the wait for a planned failover ends; 0: no attempt is under way */
     msec_t accepted;     /* the successor's offer, on that node's clock */
     msec_t fenced_until; /* 0: it is not fenced */
+    msec_t fenced_at;
+    bool may_tell; /* the successor of the acceptance */
     unsigned failures;
     uint64_t first_offset, last_offset; /* of its stream, at the first sign of the fault and at the last tick */
     unsigned busy_ticks;                /* in how many ticks the stream has grown since that sign */
@@ -107,7 +109,9 @@ struct succession {
     msec_t since;              /* when it learned that this master is sick; 0: the master is not */
     unsigned causes;
     bool offers, has_offered;
-    uint64_t offset; /* after the acceptance: how far it has got, */
+    msec_t doubted;  /* when a proof was last overdue */
+    uint64_t target; /* after the acceptance: the master's offset, */
+    uint64_t offset; /* how far it has got, */
     msec_t advanced; /* and since when */
 };
 

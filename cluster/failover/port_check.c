@@ -54,7 +54,7 @@ static void dial_if_asked(struct cluster *c, struct node *n)
     h->dial_began = c->now;
     h->dial_link = ++c->bus->next_link;
     c->failover->port_check.dials++;
-    action_connect(c, h->dial_link, node_host(c, n), node_base_port(c, n));
+    action_connect(c, h->dial_link, node_host(c, n), node_base_port(c, n))->ok = true;
 }
 
 void port_check_on_link(struct cluster *c, link_t link, bool up)

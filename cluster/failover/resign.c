@@ -22,6 +22,7 @@ enum {
     RETRY_DOUBLINGS_MAX = 6,
     PLANNED_PART = 2, /* of the patience: the time for a planned failover, before force is used */
     SHORT_PART = 4,   /* of the patience: the wait for a better offer, for more of the stream, or for news of the master */
+    PROOF_PARTS = 2,  /* such parts may pass between the start of one proof and the end of the next */
     PENALTY_PATIENCES = 10,
     STRIKES_MAX = 3,
     BUSY_TICKS = 3, /* a stream that has grown in this many ticks carries more than keepalives */
@@ -77,14 +78,17 @@ void resign_on_takeover(struct cluster *c)
 
 /* ---- The replica ---- */
 
-static bool has_proof(const struct cluster *c)
+/* A replica that was sick or slow itself must stay well for a patience. The master may be about to recover from the same fault. */
+static bool has_proof(struct cluster *c)
 {
+    struct succession *s = &c->failover->succession;
     const struct diagnosis *d = &c->failover->diagnosis;
 
     if ((c->planted_bugs & CLUSTER_BUG_NO_PROOF) != 0)
         return true;
-    return d->proven_at >= c->failover->succession.since && c->now - d->proven_at <= cluster_patience(c) &&
-           c->now - d->changed >= cluster_patience(c);
+    if (c->now - (d->proven_at > s->since ? d->proven_at : s->since) > PROOF_PARTS * short_ms(c) + CLUSTER_TICK_MS)
+        s->doubted = c->now;
+    return d->proven_at >= s->since && c->now - s->doubted >= cluster_patience(c) && c->now - d->changed >= cluster_patience(c);
 }
 
 /* An asynchronous replica that lacks some of its master's writes gets one more patience to reconnect. */
@@ -96,8 +100,10 @@ static bool awaits_link(const struct cluster *c)
 
 static bool can_offer(struct cluster *c)
 {
+    bool is_proven = has_proof(c);
+
     return node_sickness(c->myself) == 0 && election_is_eligible(c) && resign_hold_down_ms(c) == 0 &&
-           diagnosis_confirm_majority(c, c->failover->succession.since) && has_proof(c) && !awaits_link(c);
+           diagnosis_confirm_majority(c, c->failover->succession.since) && is_proven && !awaits_link(c);
 }
 
 /* A member has every acknowledged write. Any other replica first takes what the fenced master can still send. */
@@ -105,11 +111,13 @@ static bool has_caught_up(struct cluster *c)
 {
     struct succession *s = &c->failover->succession;
 
+    if (s->target < s->master->repl_offset)
+        s->target = s->master->repl_offset;
     if (s->advanced == 0 || s->offset != c->repl_offset) {
         s->advanced = c->now;
         s->offset = c->repl_offset;
     }
-    return sync_is_active(c) || !c->repl_link_up || c->repl_offset >= s->master->repl_offset || c->now - s->advanced >= short_ms(c) ||
+    return sync_is_active(c) || !c->repl_link_up || c->repl_offset >= s->target || c->now - s->advanced >= short_ms(c) ||
            c->now - s->advanced >= GRANT_MS / 2;
 }
 
@@ -227,15 +235,17 @@ static void end_attempt(struct cluster *c, struct node *successor)
 static void accept_offer(struct cluster *c, struct node *successor)
 {
     struct resignation *r = &c->failover->resignation;
-    bool was_fenced = resign_is_fenced(c);
+    bool was_fenced = r->fenced_until != 0;
     char text[HEALTH_TEXT_SIZE];
 
     r->accepted = successor->health.note.sent;
     /* After one more node timeout, this node has either heard from a majority or lost its lease (state.c). */
     r->fenced_until = c->now + STARTUP_DELAY_MS + c->config.node_timeout_ms;
-    if (was_fenced || !resign_is_fenced(c))
+    if (was_fenced)
         return;
-    action_add(c, CLUSTER_FENCE)->ok = false;
+    r->fenced_at = c->now;
+    r->may_tell = sync_is_active(c);
+    action_add(c, CLUSTER_FENCE)->ok = !resign_is_fenced(c);
     action_log(c, LOG_WARNING, "Resigning in favor of replica %s, because this master is unhealthy (%s)", successor->id,
                health_causes_text(node_sickness(c->myself), text));
     diagnosis_notify(c, successor);
@@ -300,11 +310,26 @@ static void watch_stream(struct cluster *c)
     r->last_offset = c->repl_offset;
 }
 
+/* The successor of an asynchronous master needs its final offset, which only a report from after the fence has. */
+static void tell_final_offset(struct cluster *c)
+{
+    struct resignation *r = &c->failover->resignation;
+    struct node *successor;
+
+    if (r->fenced_until == 0 || r->may_tell || c->now - r->fenced_at < CLUSTER_TICK_MS / 2)
+        return;
+    r->may_tell = true;
+    successor = node_find(c, r->successor);
+    if (successor != NULL)
+        diagnosis_notify(c, successor);
+}
+
 void resign_tick(struct cluster *c)
 {
     const struct node *master = c->myself->master != NULL ? c->myself->master : c->myself;
 
     watch_stream(c);
+    tell_final_offset(c);
     if (node_sickness(master) == 0 && master->health.restarts == 0)
         set_penalty(c, c->failover->penalty_ms - CLUSTER_TICK_MS, 0);
     /* A master that cannot dial can only answer. */
@@ -330,6 +355,6 @@ void resign_fill_note(const struct cluster *c, const struct node *to, struct hea
     note->penalty_causes = (uint16_t)f->penalty_causes;
     if (f->succession.offers && to == f->succession.master && to == c->myself->master)
         note->flags |= HEALTH_FLAG_OFFER | (c->repl_link_up ? HEALTH_FLAG_STREAMING : 0);
-    if (f->resignation.accepted != 0 && strcmp(to->id, f->resignation.successor) == 0)
+    if (f->resignation.accepted != 0 && f->resignation.may_tell && strcmp(to->id, f->resignation.successor) == 0)
         note->accepted = f->resignation.accepted;
 }

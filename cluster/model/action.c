@@ -102,7 +102,7 @@ struct cluster_action *action_add(struct cluster *c, enum cluster_action_type ty
     return a;
 }
 
-void action_connect(struct cluster *c, link_t link, const char *ip, uint16_t port)
+struct cluster_action *action_connect(struct cluster *c, link_t link, const char *ip, uint16_t port)
 {
     const char *text = action_text(c, "%s", ip);
     struct cluster_action *a = action_add(c, CLUSTER_CONNECT);
@@ -110,6 +110,7 @@ void action_connect(struct cluster *c, link_t link, const char *ip, uint16_t por
     a->link = link;
     a->text = text;
     a->port = port;
+    return a;
 }
 
 void action_persist(struct cluster *c, bool lazy)

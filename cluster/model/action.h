@@ -15,7 +15,7 @@ void *action_take(struct cluster *c, size_t size);
 struct slice action_copy(struct cluster *c, struct slice bytes);
 const char *action_text(struct cluster *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-void action_connect(struct cluster *c, link_t link, const char *ip, uint16_t port);
+struct cluster_action *action_connect(struct cluster *c, link_t link, const char *ip, uint16_t port);
 
 /* Writes nodes.conf if something changed: durable things always, the rest only with lazy. */
 void action_persist(struct cluster *c, bool lazy);

@@ -247,7 +247,7 @@ struct cluster_event {
 /* ---- Actions -------------------------------------------------------------------------------------------------- */
 
 enum cluster_action_type {
-    CLUSTER_CONNECT,       /* link, text (an ip or a host name), port: connect; answer with LINK_UP or LINK_FAILED */
+    CLUSTER_CONNECT,       /* link, text (an ip or a host name), port: connect; answer with LINK_UP or LINK_FAILED. ok: skip TLS */
     CLUSTER_CLOSE,         /* link: flush nothing, close; no LINK_DOWN follows */
     CLUSTER_SEND,          /* link, bytes: one whole message; a connecting link is never written to */
     CLUSTER_PERSIST,       /* bytes: the new nodes.conf. sync: durable before anything behind it, and before the reply */
