@@ -50,21 +50,6 @@ struct cluster_service *node_cluster(struct node *n)
     return n->cluster ? node_bus(n) : NULL;
 }
 
-struct group_service *node_group(struct node *n)
-{
-    return atomic_load_explicit(&n->loading, memory_order_acquire) ? NULL : n->group;
-}
-
-struct proxy *node_proxy(struct node *n)
-{
-    return n->proxy;
-}
-
-struct sentinel *node_sentinel(struct node *n)
-{
-    return n->sentinel;
-}
-
 struct cluster_service *node_bus(struct node *n)
 {
     return atomic_load_explicit(&n->loading, memory_order_acquire) ? NULL : n->cluster_service;

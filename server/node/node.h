@@ -28,9 +28,6 @@ struct watch;
 struct scripts;
 struct stats;
 struct cluster_service;
-struct group_service;
-struct proxy;
-struct sentinel;
 struct moves;
 struct acl;
 struct pubsub;
@@ -66,9 +63,6 @@ struct integrity *node_integrity(struct node *n); /* server/integrity: damaged f
 struct cluster_service *node_cluster(struct node *n); /* server/cluster; NULL: cluster-enabled no, or it loads */
 struct moves *node_moves(struct node *n);             /* server/migration; NULL as node_cluster */
 struct cluster_service *node_bus(struct node *n);     /* as node_cluster, but in a replica group too */
-struct group_service *node_group(struct node *n);     /* server/group; NULL outside a group, and while it loads */
-struct proxy *node_proxy(struct node *n);             /* server/proxy; may be NULL */
-struct sentinel *node_sentinel(struct node *n);       /* server/sentinel; may be NULL */
 
 unsigned node_databases(const struct node *n);    /* logical databases; SELECT is bounded by it */
 bool node_is_cluster(const struct node *n);       /* cluster-enabled yes: the keys are sharded */

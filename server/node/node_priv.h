@@ -53,8 +53,6 @@ struct node {
     struct cluster_service *cluster_service;
     struct group_board *group_board; /* NULL outside a replica group */
     struct group_service *group;
-    struct proxy *proxy;
-    struct sentinel *sentinel;
     struct moves *moves;
     struct acl *acl;
     struct pubsub *pubsub;
