@@ -37,10 +37,10 @@ static bool is_up(const struct node *n)
     return n->out != NULL && n->out->connected && n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
 }
 
-/* A replica that is incomplete or damaged reports offset 0. */
+/* A replica that is incomplete or damaged reports offset 0. So does a member of a new group until its next PING. */
 static bool has_copy(const struct cluster *c, const struct node *n)
 {
-    bool is_complete = n->repl_offset > 0 || (sync_is_active(c) && c->repl_offset == 0); /* nothing has been written yet */
+    bool is_complete = n->repl_offset > 0 || c->group != NULL || (sync_is_active(c) && c->repl_offset == 0);
 
     return is_my_replica(c, n) && is_up(n) && !node_is(n, NODE_NOFAILOVER) && is_complete && sync_is_electable(c, n);
 }
