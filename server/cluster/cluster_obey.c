@@ -252,7 +252,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_PROMOTE:
         promote(s);
         break;
-    case CLUSTER_OFFSET_WANTED: /* the report before the next tick has the offset */
+    case CLUSTER_OFFSET_WANTED: /* the report before the next event has it; an in-sync replica is there before it is told */
         break;
     case CLUSTER_SYNC:
         s->promise_rose = s->promise_rose || a->view->promise > s->promise;

@@ -32,6 +32,8 @@
 #define VALKEY_VERSION "9.0.0"
 
 enum { RETRY_MS = 1000, RETRY_FIRST_MS = 50, BARREN_MAX = 6 };
+/* A newly elected master refuses its members until its term is stored, and then commits nothing before they are back. */
+enum { EAGER_TRIES = 20, RETRY_EAGER_MS = 10 };
 
 /* ---- Handshake ---- */
 
@@ -373,7 +375,7 @@ static msec_t retry_ms(struct repl *r)
 static void link_run(void *context)
 {
     struct repl *r = context;
-    unsigned last = 0, tries = 0;
+    unsigned last = 0, tries = 0, eager_tries = 0;
     struct copy_place place;
 
     receive_recall(r->replica->receive);
@@ -400,6 +402,7 @@ static void link_run(void *context)
         if (generation != last) {
             receive_forget_refusal(r->replica->receive);
             r->replica->copies_unfit = 0;
+            eager_tries = atomic_load(&r->synchronous) ? EAGER_TRIES : 0;
         }
         last = generation;
         one_link(r, host, port, generation);
@@ -410,7 +413,12 @@ static void link_run(void *context)
         if (was_up)
             tries = 0;
         pthread_mutex_unlock(&r->link.lock);
-        pause_ms(r, generation, tries == 0 ? RETRY_FIRST_MS : retry_ms(r));
+        if (eager_tries > 0 && retry_ms(r) < RETRY_MS) {
+            eager_tries--;
+            pause_ms(r, generation, RETRY_EAGER_MS);
+        } else {
+            pause_ms(r, generation, tries == 0 ? RETRY_FIRST_MS : retry_ms(r));
+        }
     }
 }
 
