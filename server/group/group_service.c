@@ -19,6 +19,7 @@
 #include "cluster/group/group.h"
 #include "engine/set/txn/txn.h"
 #include "server/client/clients.h"
+#include "server/client/fence.h"
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
 #include "server/group/group_gate.h"
@@ -147,17 +148,18 @@ static void read_report(const struct group_report *report, struct group_view *vi
 /* Under the lock. A node in a minority cannot know whether the master that it sees has been replaced. */
 static void judge_master(struct group_service *s, msec_t now_ms)
 {
+    const bool is_fenced = clients_are_fenced(node_clients(s->node));
     struct group_view *view = &s->view;
     const struct group_view_node *master;
 
-    if (!view->has_majority && view->master != GROUP_VIEW_NOBODY)
+    if (view->master != GROUP_VIEW_NOBODY && (!view->has_majority || (is_fenced && view->master == view->myself)))
         view->nodes[view->master].serves = false;
     if ((master = group_view_serving_master(view)) != NULL) {
         view->failovers += s->served_ms != 0 && strcmp(s->last_master, master->id) != 0;
         s->served_ms = now_ms;
         memcpy(s->last_master, master->id, sizeof s->last_master);
     }
-    view->ports_open = view->has_majority && s->served_ms != 0 && (now_ms - s->served_ms) / 2 <= view->node_timeout_ms;
+    view->ports_open = view->has_majority && !is_fenced && s->served_ms != 0 && (now_ms - s->served_ms) / 2 <= view->node_timeout_ms;
 }
 
 static void on_step(void *context, struct cluster *core)
@@ -186,9 +188,9 @@ static void watch_for_standstill(void *context)
         if (s->view.has_majority && now_ms - s->stepped_ms > s->view.node_timeout_ms && now_ms - s->stepped_ms > STANDSTILL_MIN_MS) {
             s->view.has_majority = false;
             set_text(s->view.waiting_for, sizeof s->view.waiting_for, "This node has stopped reading the cluster bus. Check its disk.");
-            judge_master(s, now_ms);
-            publish(s);
         }
+        judge_master(s, now_ms); /* the watchdog may have fenced the clients */
+        publish(s);
         pthread_mutex_unlock(&s->lock);
     }
 }
