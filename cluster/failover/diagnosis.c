@@ -100,6 +100,11 @@ unsigned diagnosis_of(const struct cluster *c, const struct node *n)
     return node_sickness(n) | (is_crashing(c, n) ? HEALTH_CRASHING : 0);
 }
 
+bool diagnosis_is_stalled_alone(const struct cluster *c, const struct node *n)
+{
+    return (node_sickness(n) & HEALTH_LOG_STALLED) != 0 && c->now - c->failover->diagnosis.proven_at <= cluster_patience(c) / 2;
+}
+
 static unsigned found_by_core(const struct cluster *c)
 {
     const struct diagnosis *d = &c->failover->diagnosis;

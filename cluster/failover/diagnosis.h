@@ -23,6 +23,9 @@ void diagnosis_send_notes(struct cluster *c);
 /* What n has reported, and whether this node has seen it crash repeatedly. */
 unsigned diagnosis_of(const struct cluster *c, const struct node *n);
 
+/* Whether the log of n has stalled, and this node has proven since then that its own works. */
+bool diagnosis_is_stalled_alone(const struct cluster *c, const struct node *n);
+
 /* Whether the majority that this node would need as a master has answered since that time. It pings those that have not. */
 bool diagnosis_confirm_majority(struct cluster *c, msec_t since);
 

@@ -75,6 +75,8 @@ static const char *objection(const struct cluster *c, const struct sync_member *
         return "it is not a known node";
     if (node_is(n, NODE_FAIL))
         return "it has failed";
+    if (diagnosis_is_stalled_alone(c, n))
+        return "its log has stalled";
     if (node_is(n, NODE_NOFAILOVER))
         return "it has cluster-replica-no-failover set";
     if (cluster_is_group(c) && membership_has_ended(c, n))
