@@ -86,6 +86,8 @@ function stateOf(info) {
         return "loading";
     if (info.get("damaged") === "1")
         return "damaged";
+    if (info.get("health_ok") === "0")
+        return "sick";
     if (info.get("group_state") === "waiting")
         return "waiting";
     if (info.get("role") === "master")
