@@ -18,6 +18,7 @@
 #include "base/net/tls_socket.h"
 #include "base/thread.h"
 #include "server/client/clients.h"
+#include "server/client/fence.h"
 #include "server/client/peer.h"
 #include "server/conf/config.h"
 #include "server/net/listener.h"
@@ -28,6 +29,7 @@
 
 enum {
     TICK_MS = 100,
+    CATCH_UP_MS = 1000,           /* the time that the cluster bus gets after a standstill, and the shortest standstill that counts */
     READ_BYTES = 16 << 10,        /* a whole TLS record, so that no decrypted bytes are left where a poll cannot see them */
     BUFFERS_BYTES_MAX = 16 << 20, /* when all connections together hold more, one that holds more than MODEST_BYTES is closed */
     MODEST_BYTES = 1 << 10,
@@ -55,7 +57,7 @@ struct sentinel {
     struct listener *listener;
     LIST_HEAD(, connection) connections;
     size_t held_bytes;
-    msec_t started_ms;
+    msec_t started_ms, followed_ms, stale_until_ms;
     struct buf password;
     struct client_limits limits;
     struct sentinel_view view;
@@ -160,14 +162,27 @@ static void publish(void *context, const char *channel, struct slice message)
     }
 }
 
+/* A process that stood still for most of a node timeout may have missed a failover. Several clients would trust the old address. */
+static bool may_be_stale(struct sentinel *s)
+{
+    msec_t now_ms = clock_steady_ms(), gap_ms = now_ms - s->followed_ms;
+
+    if (gap_ms > CATCH_UP_MS && gap_ms > s->view.group.node_timeout_ms / 4 * 3)
+        s->stale_until_ms = now_ms + CATCH_UP_MS;
+    s->followed_ms = now_ms;
+    return now_ms < s->stale_until_ms;
+}
+
 static void follow_group(struct sentinel *s)
 {
     struct sentinel_view before = s->view;
     struct group_view snapshot;
+    bool can_answer;
 
     group_view_get(s->node, &snapshot);
     sentinel_view_update(&s->view, &snapshot);
-    if (!listener_set_listening(s->listener, snapshot.ports_open && s->view.has_master)) {
+    can_answer = !may_be_stale(s) && snapshot.ports_open && s->view.has_master && !clients_are_fenced(node_clients(s->node));
+    if (!listener_set_listening(s->listener, can_answer)) {
         close_all(s);
     } else if (before.has_master) {
         sentinel_view_events(&before, &s->view, false, &(struct audience){s, false}, publish);
@@ -319,7 +334,7 @@ enum err sentinel_open(struct node *n, struct sentinel **out)
         return OK;
     s = xcalloc(1, sizeof *s);
     s->node = n;
-    s->started_ms = clock_steady_ms();
+    s->started_ms = s->followed_ms = clock_steady_ms();
     s->facts = (struct sentinel_facts){.view = &s->view, .port = options.port, .tls_port = options.tls_port};
     check(uv_loop_init(&s->loop) == 0);
     check(uv_async_init(&s->loop, &s->changed, on_changed) == 0 && uv_async_init(&s->loop, &s->stop, on_stop) == 0);
