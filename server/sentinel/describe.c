@@ -145,7 +145,7 @@ enum err sentinel_info(struct call *c, const struct sentinel_facts *facts, bool 
                           master.down ? "sdown" : "ok", master.node->host, master.port,
                           sentinel_view_list(view, SENTINEL_REPLICA, tls).count, sentinel_view_list(view, SENTINEL_PEER, tls).count + 1);
     }
-    (void)reply_verbatim(c, out.size > 0 ? buf_slice(&out) : SLICE_LITERAL(""));
+    (void)reply_bulk(c, out.size > 0 ? buf_slice(&out) : SLICE_LITERAL("")); /* Sentinel sends no verbatim string in RESP3 */
     buf_free(&out);
     return OK;
 }
