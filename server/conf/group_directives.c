@@ -88,6 +88,7 @@ static const struct rule {
     {"sentinel-password", "group-name", true, ""},
     {"cluster-enabled", "group-name", false, ": a node belongs either to a cluster or to a group"},
     {"replicaof", "group-name", false, ": a group elects its master"},
+    {"replica-announced", "group-name", false, ": the Sentinel port lists every replica"},
     {"cluster-announce-ip", "group-name", false, ": a node announces its address in group-nodes"},
     {"tls-proxy-port", "tls-port", true, ""},
     {"tls-proxy-port", "tls-replication", true, " yes, so that forwarded commands are encrypted too"},
