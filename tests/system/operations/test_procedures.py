@@ -35,6 +35,9 @@ PROCEDURES = {
     "group convert": ("groups.md", "Convert a standalone server"),
     "group leave": ("groups.md", "Go back to a standalone server"),
     "group recover": ("groups.md", "Recover after the loss of most nodes"),
+    # test_sentinel_move.py follows these two.
+    "from sentinel": ("redis-sentinel.md", "Move to a group"),
+    "to sentinel": ("redis-sentinel.md", "Return to Redis"),
 }
 
 
