@@ -45,6 +45,9 @@ room(cluster
         ownership/inherit.c
         ownership/missed_claim.c
         ownership/update.c
+        placement/risk.c
+        placement/spread_plan.c
+        placement/topology.c
         sync/ledger_map.c
         sync/ledger_rules.c
         sync/quorum.c

@@ -46,7 +46,7 @@ LAYERS: dict[str, list[str]] = {
     "persistence": [".", "rdb", "encrypted", "s3"],
 
     # Elections, claims and terms depend on each other by design.
-    "cluster": ["model", "bus failover group ownership sync"],
+    "cluster": ["model", "bus failover group ownership placement sync"],
 
     "server/script": ["vm/core", "vm/legacy", "vm"],
 
