@@ -9,6 +9,8 @@
  *     blocks all later ones.
  * (5) A node acts on a record that is marked off as soon as it sees one, stored or not. So a set that is on is first marked stopping.
  *     Once that is stored, no later term can be on.
+ * (6) The exception to (4) is a list of witnesses that has lost its majority. The members then repair it: a change also counts as stored
+ *     when every member of the old and the new record has it, because no node is left that could stand with the old one.
  */
 #include "cluster/sync/roster.h"
 
@@ -256,6 +258,42 @@ static bool steer(struct cluster *c, struct sync_record *next)
     return true;
 }
 
+static bool all_members(const struct cluster *c, const struct sync_record *record,
+                        bool (*holds)(const struct cluster *c, const struct node *n))
+{
+    for (unsigned i = 0; i < record->member_count; i++)
+        if (!holds(c, node_find(c, record->members[i].node)))
+            return false;
+    return true;
+}
+
+/* Rule 6 above. The witnesses of a group are the nodes that its operator has listed, so there is nobody to replace them with. */
+static bool needs_repair(const struct cluster *c, const struct sync_record *record)
+{
+    return !cluster_is_group(c) && round_is_hopeless(c, record);
+}
+
+static bool repair_witnesses(struct cluster *c, struct sync_record *next)
+{
+    if (c->now < c->sync->roster.steer_at || c->disk_stalled || !needs_repair(c, next) || !all_members(c, next, round_reaches))
+        return false;
+    c->sync->roster.steer_at = c->now + (cluster_is_large(c) ? STEER_LARGE_MS : CLUSTER_TICK_MS);
+    if (!witness_choice_repair(c, next))
+        return false;
+    action_log(c, LOG_WARNING, "Half of this shard's witnesses or more are gone. Replacing them with the consent of all members");
+    return true;
+}
+
+static bool is_stored(const struct cluster *c)
+{
+    const struct sync_record *old = &c->sync->roster.stored, *record = &c->sync->own->record;
+
+    if (round_has_majority(c, record))
+        return true;
+    return roster_is_leading(c) && old->mark == record->mark && needs_repair(c, record) && all_members(c, old, round_is_granted_by) &&
+           all_members(c, record, round_is_granted_by);
+}
+
 /* Makes the most urgent change to `next`. False if there is none to make now. */
 static bool change(struct cluster *c, struct sync_record *next)
 {
@@ -266,6 +304,8 @@ static bool change(struct cluster *c, struct sync_record *next)
         next->mark = next->mark == SYNC_ON && !sync_has_bug(c, SYNC_BUG_OFF_AT_ONCE) ? SYNC_STOPPING : SYNC_OFF;
         return true;
     }
+    if (repair_witnesses(c, next))
+        return true;
     if (r->drop_since != 0)
         return drop_member(c, next);
     if (2 * round_reachable(c, next) <= next->witness_count)
@@ -302,7 +342,7 @@ void roster_run(struct cluster *c)
         struct sync_record next;
 
         review_members(c);
-        if (roster_is_changing(c) && round_has_majority(c, &c->sync->own->record)) {
+        if (roster_is_changing(c) && is_stored(c)) {
             note_stored(c);
             continue;
         }

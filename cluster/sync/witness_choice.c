@@ -6,6 +6,9 @@
  *
  * Among equals it prefers a zone and an address that the list has least of, then a present witness. The rest is decided by a hash of
  * shard and node, so that the shards of a large cluster do not all choose the same nodes.
+ *
+ * If one zone or machine would hold half of that list, the master takes other nodes in place of voters, or fewer nodes, provided that this
+ * helps.
  */
 #include "cluster/sync/witness_choice.h"
 
@@ -13,6 +16,7 @@
 #include "cluster/bus/bus_state.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
+#include "cluster/placement/topology.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -76,7 +80,7 @@ static struct score score_of(const struct cluster *c, const struct sync_record *
     return s;
 }
 
-static struct choice choose(const struct cluster *c, const struct sync_record *record)
+static struct choice choose_voters(const struct cluster *c, const struct sync_record *record)
 {
     struct choice choice = {.nodes = {c->myself}, .count = 1};
 
@@ -101,6 +105,84 @@ static struct choice choose(const struct cluster *c, const struct sync_record *r
     return choice;
 }
 
+static struct topology_node place_of(const struct node *n)
+{
+    return (struct topology_node){.id = n->id, .address = n->ip, .zone = announce_of(n)->zone};
+}
+
+/* How many of the chosen nodes would be lost together with n. */
+static unsigned count_beside(const struct choice *choice, const struct node *n, enum topology_level level)
+{
+    struct topology_node place = place_of(n);
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < choice->count; i++) {
+        struct topology_node other = place_of(choice->nodes[i]);
+
+        count += topology_same_domain(&place, &other, level);
+    }
+    return count;
+}
+
+static bool is_spread(const struct choice *choice, enum topology_level level)
+{
+    for (unsigned i = 0; i < choice->count; i++)
+        if (2 * count_beside(choice, choice->nodes[i], level) >= choice->count)
+            return false;
+    return true;
+}
+
+/* The best working node among those whose domain the list has least of; NULL if there is none. */
+static const struct node *pick_apart(const struct cluster *c, const struct sync_record *record, const struct choice *choice,
+                                     enum topology_level level)
+{
+    const struct node *pick = NULL;
+    struct score best = {0};
+    unsigned fewest = WANTED_MAX;
+
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+        unsigned beside = count_beside(choice, n, level);
+        struct score s;
+
+        if (beside > fewest || 2 * (beside + 1) >= WANTED_MAX || is_chosen(choice, n->id))
+            continue;
+        s = score_of(c, record, choice, n);
+        if (s.tier < TIER_FAILED && (beside < fewest || is_better(&s, &best))) {
+            pick = n;
+            best = s;
+            fewest = beside;
+        }
+    }
+    return pick;
+}
+
+/* Unless the list is spread, replaces it with the longest one that is, and that is no longer. Returns whether it is spread then. */
+static bool spread_out(const struct cluster *c, const struct sync_record *record, struct choice *choice, enum topology_level level)
+{
+    struct choice apart = {.nodes = {c->myself}, .count = 1};
+    unsigned wanted = choice->count;
+    const struct node *pick;
+
+    if (is_spread(choice, level))
+        return true;
+    while (apart.count < wanted && (pick = pick_apart(c, record, &apart, level)) != NULL) {
+        apart.nodes[apart.count++] = pick;
+        if (is_spread(&apart, level))
+            *choice = apart;
+    }
+    return is_spread(choice, level);
+}
+
+static struct choice choose(const struct cluster *c, const struct sync_record *record)
+{
+    struct choice choice = choose_voters(c, record);
+
+    if (!spread_out(c, record, &choice, TOPOLOGY_ZONE))
+        (void)spread_out(c, record, &choice, TOPOLOGY_MACHINE);
+    return choice;
+}
+
 /* Takes over the new list if a majority of it would answer. */
 static bool try_list(const struct cluster *c, struct sync_record *record, const struct sync_record *next)
 {
@@ -119,6 +201,26 @@ static bool jump(const struct cluster *c, struct sync_record *record, const stru
     for (unsigned i = 0; i < choice->count; i++)
         sync_record_add_witness(&next, choice->nodes[i]->id);
     return try_list(c, record, &next);
+}
+
+bool witness_choice_repair(const struct cluster *c, struct sync_record *record)
+{
+    struct choice choice = choose(c, record);
+
+    for (unsigned i = 0; i < record->witness_count; i++) {
+        const struct node *n = node_find(c, record->witnesses[i]);
+        struct sync_record next = *record;
+
+        if (is_chosen(&choice, record->witnesses[i]) || (n != NULL && (!node_is(n, NODE_FAIL) || round_reaches(c, n))))
+            continue;
+        for (unsigned k = 0; k < choice.count; k++)
+            if (!sync_record_has_witness(record, choice.nodes[k]->id) && sync_record_add_witness(record, choice.nodes[k]->id))
+                return true;
+        sync_record_remove_witness(&next, record->witnesses[i]);
+        *record = next;
+        return true;
+    }
+    return false;
 }
 
 enum witness_step witness_choice_step(const struct cluster *c, struct sync_record *record)

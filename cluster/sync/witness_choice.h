@@ -14,4 +14,10 @@ enum witness_step {
 
 enum witness_step witness_choice_step(const struct cluster *c, struct sync_record *record);
 
+/*
+ * The same step for a list that has lost its majority. It works towards replacing a witness that has failed or is forgotten, whether or not
+ * a majority of the new list would answer. Returns false if there is no such step.
+ */
+bool witness_choice_repair(const struct cluster *c, struct sync_record *record);
+
 #endif

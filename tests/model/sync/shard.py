@@ -316,10 +316,15 @@ class Shard:
         if self.plant == "witness_forgets" and n.index >= DATA_NODES and n.witness not in n.record.witnesses:
             n.promise, n.record = 0, NO_RECORD
 
+    def all_members_have(self, n: Node) -> bool:
+        """Only members stand, so the last record is void once all of them have the next. The server uses this only to repair the list."""
+        answered = {index for index, _ in n.stored_by}
+        return n.stored is not None and all(index in answered for index, _ in n.stored.members | n.record.members)
+
     def on_stored(self, n: Node, sender: int, record: Record, node_id: int) -> None:
         if n.role is Role.MASTER and record == n.record != n.stored:
             n.stored_by.add((sender, node_id))
-            if record.is_majority(n.stored_by):
+            if record.is_majority(n.stored_by) or self.all_members_have(n):
                 n.stored = record
                 self.note(n, "knows that %d.%d is stored", record.term, record.serial)
                 self.release(n)

@@ -94,6 +94,18 @@ static int compare_kept(const struct ledger_node *n, const struct sync_record *r
     return -1;
 }
 
+/* Whether every member that still exists has a newer record, or with `or_same` this one. */
+static bool members_have_newer(const struct scene *scene, const struct sync_record *record, bool or_same)
+{
+    for (unsigned i = 0; i < record->member_count; i++) {
+        int node = scene_node_named(scene, record->members[i].node);
+
+        if (node != NOBODY && compare_kept(&scene->ledger.nodes[node], record) < (or_same ? 0 : 1))
+            return false;
+    }
+    return true;
+}
+
 bool ledger_is_stored(const struct scene *scene, const struct sync_record *record)
 {
     unsigned count = 0;
@@ -103,7 +115,7 @@ bool ledger_is_stored(const struct scene *scene, const struct sync_record *recor
 
         count += node == NOBODY || compare_kept(&scene->ledger.nodes[node], record) >= 0;
     }
-    return 2 * count > record->witness_count;
+    return 2 * count > record->witness_count || (record->serial > 0 && members_have_newer(scene, record, true));
 }
 
 /* Whether a majority of the witnesses exists and has no newer record, not counting the node `without`. */
@@ -121,7 +133,7 @@ static bool has_majority(const struct scene *scene, const struct sync_record *re
 
 bool ledger_could_win(const struct scene *scene, const struct sync_record *record)
 {
-    return has_majority(scene, record, NOBODY);
+    return has_majority(scene, record, NOBODY) && !members_have_newer(scene, record, false);
 }
 
 static bool keeps_a_member(const struct scene *scene, const struct sync_record *record, unsigned without)

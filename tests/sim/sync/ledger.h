@@ -36,10 +36,13 @@ void ledger_persisted(struct scene *scene, unsigned node, struct slice nodes_con
 /* The server that has this copy of the data; NULL if the copy is gone. */
 const struct server *ledger_holder(const struct scene *scene, const struct sync_member *member);
 
-/* Whether a majority of the record's witnesses has it or a newer one. Witnesses that no longer exist are taken to have had it. */
+/*
+ * Whether a majority of the record's witnesses has it or a newer one. Within a term, all its members will do too. Nodes that no longer
+ * exist are taken to have had it.
+ */
 bool ledger_is_stored(const struct scene *scene, const struct sync_record *record);
 
-/* Whether a member could win a term with this record: a majority of its witnesses exists and has no newer one. */
+/* Whether a member could win a term with this record: that member and a majority of the witnesses exist and have no newer one. */
 bool ledger_could_win(const struct scene *scene, const struct sync_record *record);
 
 /* Whether every record that could win a term now would still have a member and a majority of its witnesses after that loss. */

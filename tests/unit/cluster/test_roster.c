@@ -405,7 +405,8 @@ START_TEST(witnesses__are_seven_voters_spread_over_zones_and_addresses)
         added[i]->sync.capable = true;
         added[i]->out = &answering;
         node_set_address(s.l.core, added[i], ip, 7000, 0, 17000);
-        announce_set(s.l.core, added[i], &announce);
+        if (_i == 0)
+            announce_set(s.l.core, added[i], &announce);
         slots_assign(s.l.core, (slot_t)i, added[i]);
     }
     while (witness_choice_step(s.l.core, &record) == WITNESSES_CHANGED) {
@@ -415,6 +416,39 @@ START_TEST(witnesses__are_seven_voters_spread_over_zones_and_addresses)
     ck_assert_uint_eq(record.witness_count, 7);
     for (unsigned i = VOTERS - APART; i < VOTERS; i++)
         ck_assert(sync_record_has_witness(&record, added[i]->id));
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(witnesses__a_lost_majority_is_replaced_only_with_the_consent_of_every_member)
+{
+    struct sync_scene s;
+
+    sync_scene_open_leader(&s, 1);
+    lab_say_fail(&s.l, sync_scene_peer(&s, 'e'), sync_scene_peer(&s, 'c'));
+    lab_say_fail(&s.l, sync_scene_peer(&s, 'e'), sync_scene_peer(&s, 'd'));
+    settle(&s, "e");
+    ck_assert(s.view.changing && s.view.record.serial == 1);
+    settle(&s, "be");
+    ck_assert(!s.view.changing && s.view.record.witness_count == 3 && s.view.witnesses_reachable == 3);
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(witnesses__a_replica_takes_the_place_of_a_voter_in_a_crowded_zone)
+{
+    struct sync_scene s;
+    struct sync_record record = sync_scene_record("2.0 on ab acd");
+    const struct cluster_announce crowded = {.zone = "crowded"};
+
+    sync_scene_open_leader(&s, 1);
+    announce_set(s.l.core, s.l.core->myself, &crowded);
+    for (const char *letter = "bc"; *letter != '\0'; letter++)
+        announce_set(s.l.core, lab_node(&s.l, sync_scene_peer(&s, *letter)), &crowded);
+    ck_assert_int_eq(witness_choice_step(s.l.core, &record), WITNESSES_CHANGED);
+    ck_assert_int_eq(witness_choice_step(s.l.core, &record), WITNESSES_CHANGED);
+    ck_assert_int_eq(witness_choice_step(s.l.core, &record), WITNESSES_IN_PLACE);
+    ck_assert_str_eq(sync_scene_text(&record), "2.0 on ab ade");
     lab_close(&s.l);
 }
 END_TEST
@@ -445,5 +479,7 @@ int main(void)
     tcase_add_test(tests, witnesses__a_forgotten_one_is_replaced_at_once);
     tcase_add_test(tests, witnesses__with_two_nodes_the_master_is_the_only_one);
     tcase_add_loop_test(tests, witnesses__are_seven_voters_spread_over_zones_and_addresses, 0, 2);
+    tcase_add_test(tests, witnesses__a_lost_majority_is_replaced_only_with_the_consent_of_every_member);
+    tcase_add_test(tests, witnesses__a_replica_takes_the_place_of_a_voter_in_a_crowded_zone);
     return suite_run("roster", tests);
 }
