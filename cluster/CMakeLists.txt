@@ -23,6 +23,7 @@ room(cluster
         failover/failure.c
         failover/manual.c
         failover/migration.c
+        failover/reelection.c
         failover/port_check.c
         failover/resign.c
         failover/role.c

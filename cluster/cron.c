@@ -10,6 +10,7 @@
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
 #include "cluster/failover/migration.h"
+#include "cluster/failover/reelection.h"
 #include "cluster/failover/resign.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
@@ -20,7 +21,6 @@
 
 enum { TICKS_PER_RANDOM_PING = 10, RANDOM_PING_DRAWS = 5 };
 
-/* Once a second one more ping, to the quietest of a few random nodes: it spreads gossip in a calm cluster. */
 static void ping_random_node(struct cluster *c)
 {
     struct node *quietest = NULL;
@@ -106,6 +106,7 @@ void cron_tick(struct cluster *c)
     resign_tick(c);
     manual_tick(c);
     migration_tick(c);
+    reelection_tick(c);
     update_follow_grand(c);
     sync_tick(c);
     if (!node_is_master(c->myself))

@@ -15,6 +15,7 @@
 #include "cluster/failover/election.h"
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
+#include "cluster/failover/reelection.h"
 #include "cluster/failover/stepdown.h"
 #include "cluster/failover/vote.h"
 #include "cluster/group/group_step.h"
@@ -227,6 +228,8 @@ static void receive_ping(struct cluster *c, struct incoming *in)
     if (in->h.type == CODEC_PING)
         handshake_update_address(c, in->sender, l, &in->h);
     ballot_on_role(c, in->sender, &in->h);
+    ballot_on_note(c, in->sender, &in->ext.elections);
+    reelection_on_doubt(c, in->ext.elections.abandoned);
     if (!is_late(c, in)) {
         bool was_voter = node_is_voter(in->sender);
 
@@ -336,6 +339,7 @@ static void dispatch(struct cluster *c, struct incoming *in)
         break;
     case CODEC_AUTH_ACK:
         election_on_ack(c, in->sender, &in->h);
+        reelection_on_ack(c, in->sender, &in->h);
         break;
     case CODEC_SYNC_ASK:
     case CODEC_SYNC_STORE:

@@ -1,7 +1,7 @@
 /*
  * ballot.c - votes whose master may not know of them.
  *
- *   none --cast, read--> open --lost: on_pong, on_request-------------------------> none
+ *   none --cast, read--> open --lost: on_pong, on_request, on_note----------------> none
  *                          |----the old master has a greater epoch than the ballot--> none
  *                          '----on_role: quit in epoch q --this node votes in q + 1--> none
  *
@@ -132,15 +132,19 @@ static bool has_not_won(const struct ballot *b, const struct node *n, const stru
     return strcmp(b->candidate, n->id) == 0 && strcmp(h->master, b->master->id) == 0 && h->config_epoch < b->epoch;
 }
 
+/* When the election is over, also by a clock that is slower. */
+static msec_t end_of(const struct cluster *c, const struct ballot *b)
+{
+    return b->at + election_wait_ms(c) * 9 / 8;
+}
+
 void ballot_on_pong(struct cluster *c, const struct node *n, const struct codec_header *h, uint64_t lost_since, msec_t asked)
 {
-    msec_t over = election_wait_ms(c) * 9 / 8; /* also by a clock that is slower */
-
     for (unsigned i = c->failover->ballot_count; i-- > 0;) {
         const struct ballot *b = &c->failover->ballots[i];
         bool admits_loss = strcmp(b->candidate, n->id) == 0 && lost_since != 0 && lost_since <= b->epoch;
 
-        if ((has_not_won(b, n, h) || admits_loss) && asked > b->at + over)
+        if ((has_not_won(b, n, h) || admits_loss) && asked > end_of(c, b))
             drop(c, i);
     }
 }
@@ -164,6 +168,62 @@ void ballot_on_role(struct cluster *c, const struct node *n, const struct codec_
             none = k + 1 == SLOT_BYTES;
         if (none)
             b->quit = h->current_epoch;
+    }
+}
+
+void ballot_on_note(struct cluster *c, const struct node *n, const struct codec_elections *note)
+{
+    for (unsigned i = c->failover->ballot_count; i-- > 0;) {
+        const struct ballot *b = &c->failover->ballots[i];
+
+        if (note->lost_first != 0 && note->lost_first <= b->epoch && b->epoch <= note->lost_last && strcmp(b->candidate, n->id) == 0)
+            drop(c, i);
+    }
+}
+
+/* Whether the candidate would lead the master's shard if it had won. It may have replaced a successor that is not known as one here. */
+static bool challenges(const struct ballot *b, const struct node *master)
+{
+    return b->epoch > master->config_epoch && node_same_shard(b->master, master) && strcmp(b->candidate, master->id) != 0;
+}
+
+static bool is_abandoned(const struct cluster *c, const struct ballot *b)
+{
+    const struct node *candidate = node_find(c, b->candidate);
+
+    return c->now > end_of(c, b) &&
+           (candidate == NULL || node_is(candidate, NODE_PFAIL | NODE_FAIL) || candidate->sync.pinged_at > end_of(c, b));
+}
+
+uint64_t ballot_abandoned_epoch(const struct cluster *c, const struct node *master)
+{
+    uint64_t epoch = 0;
+
+    for (unsigned i = 0; i < c->failover->ballot_count && node_is_voter(master); i++) {
+        const struct ballot *b = &c->failover->ballots[i];
+
+        if (b->master == master && b->quit == 0 && b->epoch > epoch && challenges(b, master) && is_abandoned(c, b))
+            epoch = b->epoch;
+    }
+    return epoch;
+}
+
+bool ballot_is_pending(const struct cluster *c, const struct node *master)
+{
+    for (unsigned i = 0; i < c->failover->ballot_count; i++)
+        if (challenges(&c->failover->ballots[i], master) && !is_abandoned(c, &c->failover->ballots[i]))
+            return true;
+    return false;
+}
+
+void ballot_cast_reelection(struct cluster *c, const struct node *master)
+{
+    for (unsigned i = c->failover->ballot_count; i-- > 0;) {
+        const struct ballot *b = &c->failover->ballots[i];
+        struct node *candidate = node_find(c, b->candidate);
+
+        if (challenges(b, master) && candidate != NULL && node_is(candidate, NODE_PFAIL | NODE_FAIL) && !node_is_voter(candidate))
+            ballot_cast(c, candidate, master);
     }
 }
 

@@ -39,6 +39,21 @@ void ballot_on_pong(struct cluster *c, const struct node *n, const struct codec_
 void ballot_on_request(struct cluster *c, const struct node *candidate, const struct codec_header *h);
 void ballot_on_role(struct cluster *c, const struct node *n, const struct codec_header *h);
 
+/* The node has lost the elections that the note names. This holds whatever it has won in another shard since. */
+void ballot_on_note(struct cluster *c, const struct node *n, const struct codec_elections *note);
+
+/*
+ * A ballot is abandoned if its election is over, and the candidate is failing or has answered without taking the master's slots. This
+ * returns the greatest epoch of such a ballot against a voter, or 0. The voter then has to be re-elected (reelection.h).
+ */
+uint64_t ballot_abandoned_epoch(const struct cluster *c, const struct node *master);
+
+/* Whether a ballot in the master's shard is newer than the master's epoch, and not abandoned. */
+bool ballot_is_pending(const struct cluster *c, const struct node *master);
+
+/* This node votes to re-elect the master, and so to replace each failing candidate that may have won unnoticed. */
+void ballot_cast_reelection(struct cluster *c, const struct node *master);
+
 /* The node leaves the table. */
 void ballot_forget(struct cluster *c, const struct node *n);
 

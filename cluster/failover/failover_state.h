@@ -41,6 +41,28 @@ struct own_election {
     uint8_t reported_slots[SLOT_BYTES]; /* the slots that voters know as the master's (missed_claim.h) */
 };
 
+/* This master's attempt to regain its vote. See reelection.h. */
+struct reelection {
+    uint64_t doubted_epoch; /* of the abandoned ballot that was last reported */
+    msec_t doubted_at;
+    uint64_t epoch; /* in which it stands; 0: it does not */
+    msec_t began, ask_at, retry_at;
+};
+
+/* This node's part in spreading the masters. See placement/spread.h. */
+struct spread {
+    struct spread_step {
+        char replica[CLUSTER_ID_SIZE + 1]; /* to which this master plans to hand over; empty if there is none */
+        msec_t since;
+        uint64_t epoch, offset; /* the current epoch and this master's offset at that time */
+    } step;
+    msec_t retry_at;
+    unsigned doublings;  /* of the wait after the next attempt */
+    msec_t ready_since;  /* since when this replica could take over; 0: it cannot */
+    msec_t pause_end;    /* of the pause for an operator; nodes.conf keeps it */
+    msec_t moving_until; /* slots count as moving until then */
+};
+
 /* A manual failover, on either side. See manual.c. */
 struct manual {
     msec_t end; /* 0: none */
@@ -119,10 +141,13 @@ struct failover_state {
     /* Votes are durable before any message tells of them. */
     uint64_t last_vote_epoch;
     uint64_t lost_since; /* this node has won no election that it began in this epoch or a later one; 0: it has begun none since it won */
+    uint64_t lost_first, lost_last; /* lost_since and the current epoch when it last left a shard in which it had lost; 0: never */
     struct ballot ballots[BALLOTS_MAX];
     unsigned ballot_count;
 
     struct own_election election;
+    struct reelection reelection;
+    struct spread spread;
     struct manual manual;
     struct stepdown stepdown;
     bool changed_shard; /* this replica has come from another shard, and has no copy of its new one yet */

@@ -16,6 +16,10 @@ void role_follow(struct cluster *c, struct node *master)
     check(master != c->myself && c->replication);
     sync_role_on_follow(c, master);
     c->failover->changed_shard |= !node_same_shard(master, c->myself);
+    if (!node_same_shard(master, c->myself) && c->failover->lost_since != 0) {
+        c->failover->lost_first = c->failover->lost_since;
+        c->failover->lost_last = c->current_epoch;
+    }
     manual_reset(c);
     election_cancel(c);
     slots_clear_marks(c);

@@ -8,6 +8,7 @@
  *     it is told that claim (missed_claim.h).
  * (4) A vote names the masters that may have been replaced without knowing it; their votes do not count beside it (ballot.h).
  * (5) AUTH_DENIED is sent only if a request in a new epoch would get the vote, at once or as soon as the news of the failure has arrived.
+ * (6) A master may ask for itself (reelection.h). It gets no vote while another node may still turn out to have replaced it.
  */
 #include "cluster/failover/vote.h"
 
@@ -100,10 +101,36 @@ static void grant(struct cluster *c, struct node *candidate)
     action_log(c, LOG_NOTICE, "Failover auth granted to %.40s for epoch %llu", candidate->id, (unsigned long long)c->current_epoch);
 }
 
+/* Rule 6. */
+static bool may_reelect(const struct cluster *c, const struct node *master, const struct codec_header *h)
+{
+    if (!node_is_voter(c->myself) || !node_is_voter(master) || c->disk_stalled)
+        return false;
+    return h->current_epoch == c->current_epoch && c->failover->last_vote_epoch < c->current_epoch && !ballot_is_pending(c, master) &&
+           !claim_is_old(c, master, h) && master->out != NULL && master->out->connected;
+}
+
+static void reelect(struct cluster *c, struct node *master)
+{
+    uint8_t ballots[CODEC_SLOTS_SIZE];
+    bool known = ballot_write(c, ballots);
+
+    c->failover->last_vote_epoch = c->current_epoch;
+    ballot_cast_reelection(c, master);
+    cluster_changed_durable(c);
+    message_send_vote(c, master, known ? ballots : NULL);
+    action_log(c, LOG_NOTICE, "Voted to re-elect master %.40s for epoch %llu", master->id, (unsigned long long)c->current_epoch);
+}
+
 void vote_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h)
 {
     const char *why;
 
+    if (h->master[0] == '\0' && node_share(c, candidate, CODEC_FEATURE_PLACEMENT)) {
+        if (may_reelect(c, candidate, h))
+            reelect(c, candidate);
+        return;
+    }
     ballot_on_request(c, candidate, h);
     missed_claim_on_request(c, candidate, h);
     why = refusal(c, candidate, h);

@@ -393,6 +393,15 @@ void codec_read_extensions(struct slice m, struct codec_extensions *out)
         case CODEC_EXT_HEALTH:
             read_health(e.body, &out->health);
             break;
+        case CODEC_EXT_PLACEMENT:
+            out->has_placement = e.body.size >= 8;
+            if (out->has_placement)
+                out->placement = (struct codec_placement){get32(e.body.data), get32(e.body.data + 4)};
+            break;
+        case CODEC_EXT_ELECTIONS:
+            if (e.body.size >= 24)
+                out->elections = (struct codec_elections){get64(e.body.data), get64(e.body.data + 8), get64(e.body.data + 16)};
+            break;
         case CODEC_EXT_LOST_SINCE:
             if (e.body.size >= 8)
                 out->lost_since = get64(e.body.data);
@@ -541,6 +550,23 @@ void codec_write_extension_port(struct buf *b, uint16_t type, uint16_t port)
 void codec_write_extension_shard_id(struct buf *b, const char *id)
 {
     memcpy(append_extension(b, CODEC_EXT_SHARD_ID, CLUSTER_ID_SIZE), id, CLUSTER_ID_SIZE);
+}
+
+void codec_write_extension_placement(struct buf *b, const struct codec_placement *note)
+{
+    uint8_t *p = append_extension(b, CODEC_EXT_PLACEMENT, 8);
+
+    put32(p, note->flags);
+    put32(p + 4, note->pause_ms);
+}
+
+void codec_write_extension_elections(struct buf *b, const struct codec_elections *note)
+{
+    uint8_t *p = append_extension(b, CODEC_EXT_ELECTIONS, 24);
+
+    put64(p, note->abandoned);
+    put64(p + 8, note->lost_first);
+    put64(p + 16, note->lost_last);
 }
 
 /* u64 basis, slots */

@@ -65,6 +65,8 @@ enum {
     CODEC_EXT_LOST_SINCE = 0x6362, /* Cairn's own: the sender has won no election since this epoch (ballot.h) */
     CODEC_EXT_GROUP = 0x6367,      /* Cairn's own: the hello of a node of a replica group (group/hello.h) */
     CODEC_EXT_HEALTH = 0x6363,     /* Cairn's own, for nodes with CODEC_FEATURE_HEALTH: a struct health_note */
+    CODEC_EXT_PLACEMENT = 0x6365,  /* Cairn's own: struct codec_placement */
+    CODEC_EXT_ELECTIONS = 0x6366,  /* Cairn's own: struct codec_elections */
 };
 
 /* What the sender of a message can do beyond Redis 7; the last byte of the message flags, which Redis leaves zero. Never renumber. */
@@ -72,7 +74,8 @@ enum codec_feature {
     CODEC_FEATURE_TURNS = 1, /* it stands for election in turn, knows AUTH_DENIED, and votes again for a candidate that lost */
     CODEC_FEATURE_SUSPECT = 2, /* it knows SUSPECT */
     CODEC_FEATURE_HEALTH = 4,  /* it exchanges health notes; set only while health-timeout is on */
-    CODEC_FEATURES = CODEC_FEATURE_TURNS | CODEC_FEATURE_SUSPECT,
+    CODEC_FEATURE_PLACEMENT = 8, /* it knows CODEC_EXT_PLACEMENT and CODEC_EXT_ELECTIONS, and votes in re-elections */
+    CODEC_FEATURES = CODEC_FEATURE_TURNS | CODEC_FEATURE_SUSPECT | CODEC_FEATURE_PLACEMENT,
 };
 
 struct codec_header {
@@ -124,11 +127,31 @@ struct codec_sync {
     struct sync_record record;  /* term 0: none */
 };
 
+/* On the wire: never renumber. */
+enum codec_placement_flag {
+    CODEC_PLACEMENT_READY = 1,   /* the sender is a replica that would take over if its master failed */
+    CODEC_PLACEMENT_MOVABLE = 2, /* its role may be changed in order to spread the masters */
+};
+
+struct codec_placement {
+    uint32_t flags;
+    uint32_t pause_ms; /* no master should be moved for so long */
+};
+
+/* Epochs of elections that have left ballots behind (ballot.h); 0 stands for none. */
+struct codec_elections {
+    uint64_t abandoned;             /* the sender holds an abandoned ballot against the receiver */
+    uint64_t lost_first, lost_last; /* the sender has won none of the elections in this range, and has changed shards since */
+};
+
 /* What the extensions of one message say; absent ones stay empty. */
 struct codec_extensions {
     const uint8_t *claimed; /* CODEC_SLOTS_SIZE bytes; borrowed. NULL: no claim is open */
     uint64_t claim_basis;
     uint64_t lost_since; /* 0: not sent */
+    struct codec_elections elections;
+    bool has_placement;
+    struct codec_placement placement;
     struct health_note health;
     struct slice hello;  /* the body of CODEC_EXT_GROUP; borrowed */
     bool has_shard_id;
@@ -182,6 +205,8 @@ void codec_write_extension_shard_id(struct buf *b, const char *id);
 void codec_write_extension_lost_since(struct buf *b, uint64_t epoch);
 void codec_write_extension_health(struct buf *b, const struct health_note *note);
 void codec_write_extension_claim(struct buf *b, uint64_t basis, const uint8_t *slots);
+void codec_write_extension_placement(struct buf *b, const struct codec_placement *note);
+void codec_write_extension_elections(struct buf *b, const struct codec_elections *note);
 void codec_write_extension_forgotten(struct buf *b, const struct codec_forgotten *f);
 void codec_write_fail(struct buf *b, const char *id);
 void codec_write_denial(struct buf *b, uint64_t epoch);

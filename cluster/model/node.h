@@ -112,6 +112,10 @@ struct node {
     uint64_t seen_epoch;  /* the greatest current epoch that it has spoken of */
     uint64_t agreed;      /* to which open claim of this node: claim_number */
 
+    /* Kept by placement/. */
+    uint32_t placement;      /* enum codec_placement_flag */
+    msec_t spread_pause_end; /* it asks that no master be moved until then */
+
     struct health_contact health;
     struct sync_contact sync;
 

@@ -65,6 +65,8 @@ struct cluster_config {
     bool allow_replica_migration;     /* yes */
     bool require_full_coverage;       /* yes */
     bool replica_no_failover;         /* no */
+    bool spread_masters;              /* yes */
+    msec_t spread_pause_ms;           /* an hour */
     bool lazy_setslot;                /* no: SETSLOT is durable before its reply; yes: before anything is sent (command_slots.c) */
     bool allow_reads_when_down;       /* no */
     bool allow_pubsubshard_when_down; /* yes */

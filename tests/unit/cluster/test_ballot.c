@@ -248,6 +248,82 @@ START_TEST(ballot__a_master_with_a_later_epoch_counts)
 }
 END_TEST
 
+static void ping_with_elections(struct town *t, struct peer *p, struct codec_elections note)
+{
+    struct codec_header h = lab_header(p, CODEC_PING);
+    struct buf b = {0};
+
+    codec_write_header(&b, &h);
+    codec_write_extension_elections(&b, &note);
+    codec_finish(&b, 0, 1);
+    lab_deliver(&t->l, p->in, &b);
+}
+
+START_TEST(ballot__ends_when_its_own_candidate_names_its_epoch_as_lost)
+{
+    struct town t;
+
+    scene_open_town(&t);
+    ask(&t, t.r, t.c, t.d, 4);
+    ping_with_elections(&t, t.e, (struct codec_elections){.lost_first = 4, .lost_last = 4});
+    ping_with_elections(&t, t.r, (struct codec_elections){.lost_first = 2, .lost_last = 3});
+    ping_with_elections(&t, t.r, (struct codec_elections){.lost_first = 5, .lost_last = 6});
+    ck_assert_uint_eq(t.l.core->failover->ballot_count, 1);
+    ping_with_elections(&t, t.r, (struct codec_elections){.lost_first = 4, .lost_last = 4});
+    ck_assert_uint_eq(t.l.core->failover->ballot_count, 0);
+    lab_close(&t.l);
+}
+END_TEST
+
+static bool reelects(struct town *t, uint64_t epoch)
+{
+    t->c->features = CODEC_FEATURE_PLACEMENT;
+    t->c->current_epoch = epoch;
+    lab_say(&t->l, t->c, CODEC_AUTH_REQUEST);
+    return lab_sent(&t->l, CODEC_AUTH_ACK, 0) != NULL;
+}
+
+START_TEST(reelection__gets_one_vote_when_the_election_is_over_unless_the_candidate_is_known_to_have_won)
+{
+    bool has_won = _i == 1;
+    struct town t;
+
+    scene_open_town(&t);
+    ask(&t, t.r, t.c, t.d, 4);
+    lab_say_fail(&t.l, t.d, t.r);
+    ck_assert(!reelects(&t, 5));
+    if (has_won)
+        scene_wins(&t.l, t.r, 4);
+    lab_ticks_alive(&t.l, 3 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.e}, 3);
+    ck_assert_int_eq(reelects(&t, 6), !has_won);
+    ck_assert(!reelects(&t, 6));
+    ck_assert_uint_eq(ballot_epoch_of(t.l.core, lab_node(&t.l, t.r)), has_won ? 4 : 6); /* it may have won unnoticed */
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(reelection__does_not_count_the_vote_of_the_master_itself)
+{
+    struct town t;
+    uint64_t before;
+
+    scene_open_town(&t);
+    before = t.l.core->myself->config_epoch;
+    t.c->features = t.d->features = CODEC_FEATURE_PLACEMENT;
+    t.c->current_epoch = 10;
+    lab_pong(&t.l, t.d);
+    ping_with_elections(&t, t.c, (struct codec_elections){.abandoned = 10});
+    lab_ticks(&t.l, CLUSTER_TICK_MS);
+    ck_assert_ptr_nonnull(lab_sent(&t.l, CODEC_AUTH_REQUEST, 1));
+    t.c->current_epoch = t.d->current_epoch = 11;
+    lab_say(&t.l, t.c, CODEC_AUTH_ACK);
+    ck_assert_uint_eq(t.l.core->myself->config_epoch, before);
+    lab_say(&t.l, t.d, CODEC_AUTH_ACK);
+    ck_assert_uint_eq(t.l.core->myself->config_epoch, 11);
+    lab_close(&t.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -261,5 +337,8 @@ int main(void)
     tcase_add_test(tests, ballot__a_master_that_may_have_been_replaced_does_not_count_whoever_votes_first);
     tcase_add_test(tests, ballot__a_candidate_tells_cairn_nodes_since_when_it_has_not_won_until_it_is_promoted);
     tcase_add_test(tests, ballot__a_master_with_a_later_epoch_counts);
+    tcase_add_test(tests, ballot__ends_when_its_own_candidate_names_its_epoch_as_lost);
+    tcase_add_loop_test(tests, reelection__gets_one_vote_when_the_election_is_over_unless_the_candidate_is_known_to_have_won, 0, 2);
+    tcase_add_test(tests, reelection__does_not_count_the_vote_of_the_master_itself);
     return suite_run("ballot", tests);
 }
