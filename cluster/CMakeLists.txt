@@ -47,7 +47,9 @@ room(cluster
         ownership/missed_claim.c
         ownership/update.c
         placement/risk.c
+        placement/spread.c
         placement/spread_plan.c
+        placement/survey.c
         placement/topology.c
         sync/ledger_map.c
         sync/ledger_rules.c

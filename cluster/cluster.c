@@ -31,6 +31,7 @@
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/inherit.h"
+#include "cluster/placement/spread.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/ledger_rules.h"
 #include "cluster/sync/round.h"
@@ -52,6 +53,8 @@ void cluster_config_default(struct cluster_config *config)
         .migration_barrier = 1,
         .allow_replica_migration = true,
         .require_full_coverage = true,
+        .spread_masters = true,
+        .spread_pause_ms = 3600000,
         .allow_pubsubshard_when_down = true,
         .repl_ping_period_ms = 10000,
         .sync_min_copies = 1,
@@ -342,6 +345,8 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
     c->repl_link_up = r->link_up;
     c->repl_heard = c->now - r->age_ms;
     handshake_probe_master(c, r->probe);
+    if (r->leaving)
+        spread_on_leaving(c);
     manual_on_replication(c, r);
     stepdown_on_replication(c, r);
 }

@@ -16,6 +16,7 @@
 #include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/placement/spread.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_shard.h"
@@ -146,6 +147,8 @@ static void reset(struct cluster *c, struct words w)
     while (c->node_count > 1)
         handshake_remove_node(c, c->nodes[c->node_count - 1]);
     c->failover->ballot_count = 0;
+    c->failover->reelection = (struct reelection){0};
+    c->failover->spread.pause_end = 0;
     claim_forget_all(c, c->myself);
     handshake_forget_none(c);
     /* If the node crashed before its flush, it would claim the slots of its old keys (S8). They are marked until the step ends. */
@@ -153,6 +156,7 @@ static void reset(struct cluster *c, struct words w)
         slots_set_dropping(c, (slot_t)s, had_record && cluster_slot_keys(c, (slot_t)s) > 0);
     if (hard) {
         c->current_epoch = c->failover->last_vote_epoch = c->failover->lost_since = me->config_epoch = 0;
+        c->failover->lost_first = c->failover->lost_last = 0;
         rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
         node_rename(c, me, id);
         witness_clear(c);
@@ -269,6 +273,7 @@ static void failover(struct cluster *c, struct words w)
     else if (sync_is_active(c) && round_is_hopeless(c, &c->sync->own->record))
         command_error(c, "A majority of the shard's witnesses is unreachable. If they are gone for good, use SYNCSET RESET");
     else {
+        spread_on_failover_command(c);
         manual_begin(c, takeover ? MANUAL_TAKEOVER : force ? MANUAL_FORCE : MANUAL_PLANNED);
         command_ok(c);
     }

@@ -16,11 +16,13 @@
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/update.h"
+#include "cluster/placement/spread.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/sync_shard.h"
 
 enum { TICKS_PER_RANDOM_PING = 10, RANDOM_PING_DRAWS = 5 };
 
+/* Once a second one more ping, to the quietest of a few random nodes: it spreads gossip in a calm cluster. */
 static void ping_random_node(struct cluster *c)
 {
     struct node *quietest = NULL;
@@ -107,6 +109,7 @@ void cron_tick(struct cluster *c)
     manual_tick(c);
     migration_tick(c);
     reelection_tick(c);
+    spread_tick(c);
     update_follow_grand(c);
     sync_tick(c);
     if (!node_is_master(c->myself))

@@ -8,6 +8,7 @@
  *       [masterOpen id>first-last,...;id<...;]
  *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [lostSince N] [copyId N]
  *       [syncSalt N] [syncRecords promise/record,...] [changedShard 1] [meet-id 1]... [groupKind new|data|witness]
+ *       [lostFirst N lostLast N] [spreadPauseEnd N]
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
  *     The bracketed ones are ours; Redis skips variables that it does not know.
@@ -137,6 +138,11 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
                       (unsigned long long)(c->planted_bugs & CLUSTER_BUG_VOTE_NOT_PERSISTED ? 0 : c->failover->last_vote_epoch));
     if (c->failover->lost_since != 0)
         buf_append_format(out, " lostSince %llu", (unsigned long long)c->failover->lost_since);
+    if (c->failover->lost_first != 0)
+        buf_append_format(out, " lostFirst %llu lostLast %llu", (unsigned long long)c->failover->lost_first,
+                          (unsigned long long)c->failover->lost_last);
+    if (c->failover->spread.pause_end != 0)
+        buf_append_format(out, " spreadPauseEnd %lld", (long long)c->failover->spread.pause_end);
     if (c->failover->stepdown.copy_id != 0)
         buf_append_format(out, " copyId %llu", (unsigned long long)c->failover->stepdown.copy_id);
     if (c->failover->changed_shard)
@@ -509,6 +515,12 @@ static enum err load_vars(struct cluster *c, struct slice rest)
             c->failover->last_vote_epoch = value;
         } else if (slice_equal(name, SLICE_LITERAL("lostSince"))) {
             c->failover->lost_since = value;
+        } else if (slice_equal(name, SLICE_LITERAL("lostFirst"))) {
+            c->failover->lost_first = value;
+        } else if (slice_equal(name, SLICE_LITERAL("lostLast"))) {
+            c->failover->lost_last = value;
+        } else if (slice_equal(name, SLICE_LITERAL("spreadPauseEnd"))) {
+            c->failover->spread.pause_end = (msec_t)value;
         } else if (slice_equal(name, SLICE_LITERAL("claimBasis"))) {
             claim_load_basis(c, value);
         } else if (slice_equal(name, SLICE_LITERAL("copyId"))) {

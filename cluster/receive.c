@@ -27,6 +27,7 @@
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/missed_claim.h"
 #include "cluster/ownership/update.h"
+#include "cluster/placement/spread.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_role.h"
@@ -221,6 +222,8 @@ static void receive_ping(struct cluster *c, struct incoming *in)
     if (in->sender == NULL)
         return;
     apply_pong(c, in);
+    if (in->ext.has_placement)
+        spread_on_note(c, in->sender, &in->ext.placement);
     if (cluster_is_group(c)) {
         apply_in_group(c, in);
         return;

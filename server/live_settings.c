@@ -331,6 +331,8 @@ void settings_watch(struct node *n, struct config *c)
         {"cluster-replica-validity-factor", CONFIG_APPLY, cluster},
         {"cluster-migration-barrier", CONFIG_APPLY, cluster},
         {"cluster-allow-replica-migration", CONFIG_APPLY, cluster},
+        {"cluster-spread-masters", CONFIG_APPLY, cluster},
+        {"cluster-spread-pause", CONFIG_APPLY, cluster},
         {"cluster-require-full-coverage", CONFIG_APPLY, cluster},
         {"cluster-replica-no-failover", CONFIG_APPLY, cluster},
         {"cluster-allow-reads-when-down", CONFIG_APPLY, cluster},

@@ -10,12 +10,14 @@
 
 #include "cluster/bus/gossip.h"
 #include "cluster/bus/handshake.h"
+#include "cluster/failover/ballot.h"
 #include "cluster/failover/diagnosis.h"
 #include "cluster/failover/manual.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/claim.h"
+#include "cluster/placement/spread.h"
 #include "cluster/sync/sync_driver.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -87,6 +89,18 @@ static void broadcast(struct cluster *c, enum codec_type type, struct slice byte
             send_on(c, c->nodes[i]->out, type, bytes);
 }
 
+static unsigned write_placement(const struct cluster *c, const struct node *to, struct buf *b)
+{
+    const struct codec_placement placement = spread_note(c);
+    const struct codec_elections elections = {ballot_abandoned_epoch(c, to), c->failover->lost_first, c->failover->lost_last};
+
+    codec_write_extension_placement(b, &placement);
+    if (elections.abandoned == 0 && elections.lost_first == 0)
+        return 1;
+    codec_write_extension_elections(b, &elections);
+    return 2;
+}
+
 static unsigned write_extensions(struct cluster *c, const struct link *l, struct buf *b, const uint8_t *open)
 {
     const struct node *me = c->myself;
@@ -106,6 +120,8 @@ static unsigned write_extensions(struct cluster *c, const struct link *l, struct
         codec_write_extension_health(b, &note);
         count++;
     }
+    if (l->node != NULL && node_share(c, l->node, CODEC_FEATURE_PLACEMENT))
+        count += write_placement(c, l->node, b);
     if (open != NULL) {
         codec_write_extension_claim(b, me->claim_basis, open);
         count++;

@@ -85,7 +85,9 @@ const struct option option_table[] = {
     I("tracking-table-max-keys", NULL, 0, "1000000", 0, ANY, "The maximum number of keys that are tracked for client-side caching."),
     Z("notify-keyspace-events", OPTION_STRING, 0, "", shape_notify,
       "The classes of keyspace notifications to publish, as letters. Empty disables them."),
-    S("availability-zone", NULL, 0, "", "The zone of this node. `INFO`, `HELLO`, `CLUSTER SLOTS` and `CLUSTER SHARDS` report it."),
+    S("availability-zone", NULL, 0, "",
+      "The zone of this node. Masters and witnesses are spread over the zones. "
+      "`INFO`, `HELLO`, `CLUSTER SLOTS` and `CLUSTER SHARDS` report it."),
     E("announce-redis-version", NULL, 0, "7.4.0", version_words, "The Redis version that `INFO` and `HELLO` report."),
     /* TLS */
     I("tls-port", NULL, IMM, "0", 0, 65535, "The TCP port for clients with TLS. 0 closes it."),
@@ -297,6 +299,10 @@ const struct option option_table[] = {
     I("cluster-migration-barrier", NULL, 0, "1", 0, INT32_MAX,
       "The number of replicas that a master must keep for another of its replicas to move to a master that has none."),
     B("cluster-allow-replica-migration", NULL, 0, "yes", "Let replicas move automatically to masters that have none."),
+    B("cluster-spread-masters", NULL, 0, "yes",
+      "Let this node take part in automatic planned failovers when one zone or machine holds half of the masters or more."),
+    I("cluster-spread-pause", NULL, 0, "3600", 0, 2592000,
+      "For how many seconds the masters are not spread after this node has been sent `CLUSTER FAILOVER`."),
     B("cluster-require-full-coverage", NULL, 0, "yes", "Refuse all commands on keys while any slot is not served."),
     B("cluster-replica-no-failover", "cluster-slave-no-failover", 0, "no", "Never promote this replica automatically."),
     B("cluster-allow-reads-when-down", NULL, 0, "no", "Serve reads of this node's slots while the cluster is down."),
