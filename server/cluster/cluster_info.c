@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/buf.h"
+#include "cluster/placement/survey.h"
 #include "cluster/report.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cluster/slot_drop.h"
@@ -30,12 +31,24 @@ static uint64_t bus_links(void *context)
     return count;
 }
 
+static void print_risk(void *context, struct cluster *core)
+{
+    struct buf *out = context, reason = {0};
+
+    buf_append_format(out, "single_point_of_failure:%d\r\nsingle_point_of_failure_reason:", survey_risk(core, &reason));
+    buf_append_slice(out, buf_slice(&reason));
+    buf_append_str(out, "\r\n");
+    buf_free(&reason);
+}
+
 static void section(void *context, struct buf *out)
 {
     struct cluster_service *s = node_cluster(context);
     struct slot_drop_figures f;
 
     buf_append_format(out, "cluster_enabled:%d\r\n", node_is_cluster(context));
+    if (node_bus(context) != NULL)
+        cluster_service_read(node_bus(context), print_risk, out);
     if (s == NULL)
         return;
     slot_drop_figures(cluster_service_drop(s), &f);

@@ -189,6 +189,7 @@ const struct metric metrics_own[] = {
     G("cluster_slots_migrating", "slots_migrating", 1, "Slots that CLUSTER SETSLOT has marked as migrating."),
     G("cluster_slots_importing", "slots_importing", 1, "Slots that CLUSTER SETSLOT has marked as importing."),
     C("cluster_failovers", "failovers", 1, "Failovers in which this node became the master, since the server started."),
+    G("single_point_of_failure", "single_point_of_failure", 1, "1 if the loss of one node, machine or zone would stop this node's shard."),
 };
 const size_t metrics_own_count = sizeof metrics_own / sizeof metrics_own[0];
 

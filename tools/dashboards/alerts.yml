@@ -47,6 +47,14 @@ groups:
           summary: "{{ $labels.instance }} has the only in-sync copy of its shard, so no replica can take over"
           runbook: docs/monitoring.md#cairnshardhasonecopy
 
+      - alert: CairnSinglePointOfFailure
+        expr: cairn_single_point_of_failure == 1 and on (cluster, instance) cairn_node_info{role="master"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The loss of one node, machine or zone would stop the shard of {{ $labels.instance }}. INFO cluster there names it"
+          runbook: docs/monitoring.md#cairnsinglepointoffailure
+
       - alert: CairnSyncStillStarting
         expr: cairn_sync_state{state="starting"} == 1 and on (cluster, instance) cairn_node_info{role="master"}
         for: 5m

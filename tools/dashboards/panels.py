@@ -117,6 +117,10 @@ CLUSTER = [
         Panel("Silence of replicas", "s", {"{{replica}} of {{instance}}": f"cairn_replica_silence_seconds{{{C}}}"},
               "They confirm once a second."),
         Panel("Full syncs under way", "short", {"{{instance}}": f"cairn_full_syncs_running{{{C}}} + cairn_full_syncs_waiting{{{C}}}"}),
+        Panel("Shards with a single point of failure", "short",
+              {"": or_zero("sum(" + on_masters(f"cairn_single_point_of_failure{{{C}}}") + ")")},
+              "The loss of one node, machine or zone would stop them. INFO cluster on their masters says why.", "stat", width=24,
+              colours=ZERO_IS_GOOD),
     ]),
     Row("Synchronous replication", [
         Panel("State of the shards", "short",

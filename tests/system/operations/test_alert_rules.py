@@ -34,6 +34,13 @@ def _() -> None:
     expect("CairnLostWrites", {"cairn_lost_writes": "7x20 stale _x38 7x30"}, {19: False, 62: False, 85: False})
 
 
+@test("the alert about a single point of failure fires for masters, and not during a short restart")
+def _() -> None:
+    risk = {"cairn_single_point_of_failure": "1x5 0x5 1x20 0x10"}
+    expect("CairnSinglePointOfFailure", {**risk, 'cairn_node_info{role="master"}': "1x45"}, {5: False, 25: True, 40: False})
+    expect("CairnSinglePointOfFailure", {**risk, 'cairn_node_info{role="slave"}': "1x45"}, {25: False})
+
+
 @test("the alerts about synchronous replication fire only for masters in that mode")
 def _() -> None:
     master = {'cairn_node_info{role="master"}': "1x40"}
