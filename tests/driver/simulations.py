@@ -30,6 +30,7 @@ RANGES = [
     ("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),
     ("a replica that has missed its master's last claim takes over all its slots", "--last-claim", 50, 500),
     ("nodes that return empty or exchange their addresses erase no last copy", "--last-copy", 50, 400),
+    ("a simulated cluster survives one zone after another, and knows what it would not survive", "--sync --zones", 50, 200),
     ("simulated failovers under the rules for large clusters keep their promises", "--failover --nodes 36", 3, 15),
 ]
 JOB_SEEDS_MAX = 2500        # a longer range is divided, so that all cores can work on it

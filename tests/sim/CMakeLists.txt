@@ -4,6 +4,7 @@ target_sources(sim PRIVATE sync/admin.c sync/faults.c sync/history.c sync/journa
                sync/replica.c sync/scene.c sync/server.c sync/wire.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_peers.c)
 target_sources(sim PRIVATE last_claim.c lost_election.c sync/cargo.c sync/mover.c)
 target_sources(sim PRIVATE last_copy.c ${CMAKE_SOURCE_DIR}/server/replication/state/copy_rules.c)
+target_sources(sim PRIVATE sync/zones.c)
 target_sources(sim PRIVATE sync/outbreak.c sync/sickness.c)
 target_link_libraries(sim PRIVATE cairn_cluster cairn_flags allocator)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/sim)

@@ -8,6 +8,7 @@
  *     sim --moving --seeds 1..999   histories about atomic migrations; --all-cells: and every fault struck at every step
  *     sim --moving --seed 17 --watch 8294  one of its slots (groups at 100, 4196, 8292, 12388), as every node sees it
  *     sim --sync --moving           slots move between synchronous shards meanwhile
+ *     sim --sync --zones            zones are lost one after another, and the masters spread out again
  *     sim --sync --sick             disks hang or fill up, ports are blocked and processes crash in a loop, also in asynchronous shards
  *     sim --sync --new-masters      most faults are failovers, and the winner often loses its disk at once
  *     sim --sync --seeds 1..999     histories of synchronous shards; --plant takes a name here (sync/plants.c)
@@ -47,6 +48,7 @@ struct arguments {
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
     bool sick;                 /* of --sync */
     bool keep_going;           /* after a violation */
+    bool zones;                /* of --sync */
     enum outage outage;
     int watch; /* a slot of --moving; -1: none */
     double limit; /* of measuring: 99 of 100 failovers take at most that many node timeouts; 0: none */
@@ -69,7 +71,7 @@ struct totals {
 static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating | --measure |\n"
-                    "            --large | --last-claim | --last-copy | --lost-election | --lose minority|machine|zone]\n"
+                    "            --large | --last-claim | --last-copy | --lost-election | --zones | --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -121,6 +123,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->sick = true;
         else if (strcmp(argv[i], "--keep-going") == 0)
             a->keep_going = true;
+        else if (strcmp(argv[i], "--zones") == 0)
+            a->sync = a->zones = true;
         else if (strcmp(argv[i], "--creating") == 0)
             a->creating = true;
         else if (strcmp(argv[i], "--large") == 0)
@@ -219,7 +223,8 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     static struct sync_result r;
 
     r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .moving = a->moving,
-                                            .new_masters = a->new_masters, .sick = a->sick, .verbose = a->options.verbose});
+                                            .new_masters = a->new_masters, .zones = a->zones,
+                                            .sick = a->sick, .verbose = a->options.verbose});
     t->sync.faults += r.counts.faults;
     t->sync.replies += r.counts.replies;
     t->sync.terms += r.counts.terms;

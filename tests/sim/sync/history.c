@@ -48,6 +48,7 @@ static void first_conf(void *context, unsigned node, struct buf *out)
 
 static void configure(void *context, unsigned node, struct cluster_options *options)
 {
+    zones_configure(context, node, &options->config);
     server_configure(server_of(context, node), options);
 }
 
@@ -173,9 +174,13 @@ static struct scene *scene_new(const struct sync_options *options)
     if (options->plant != NULL)
         scene->plant = *options->plant;
     draw_settings(scene, options->new_masters ? 3 : scene->moving ? 2 : 1);
+    if (options->zones)
+        zones_draw_shape(scene);
     draw_servers(scene);
     faults_draw(scene, options->new_masters);
     w = draw_world(scene);
+    if (options->zones)
+        zones_draw_world(scene, &w);
     if (options->sick) {
         outbreak_draw(scene);
         w.planted_bugs = scene->plant.cluster_bugs;
@@ -346,14 +351,11 @@ static void play_faults(struct scene *scene, const struct sync_options *options)
     run_for(scene, faults_ms);
 }
 
-struct sync_result sync_history(const struct sync_options *options)
+static void play_and_recover(struct scene *scene, const struct sync_options *options, struct sync_result *result)
 {
-    struct scene *scene = scene_new(options);
-    struct sync_result result = {.nodes = scene->layout.nodes};
-
     if (options->sick) {
         outbreak_play(scene);
-        result.hang_patiences = (double)scene->hang_ms / (double)scene->patience_ms;
+        result->hang_patiences = (double)scene->hang_ms / (double)scene->patience_ms;
     } else {
         play_faults(scene, options);
     }
@@ -362,10 +364,21 @@ struct sync_result sync_history(const struct sync_options *options)
     if (scene->faults.doomed || options->plant != NULL) { /* a planted bug must break safety; a stall does not count */
         run_for(scene, 4 * scene->node_timeout_ms + STARTUP_DELAY_MS);
     } else {
-        result.settled_ms = wait_for(scene, "the last fault", all_is_well);
+        result->settled_ms = wait_for(scene, "the last fault", all_is_well);
         if (!scene->checker.failed && !options->sick && scene_one_in(scene, 4))
             lose_one_more(scene);
     }
+}
+
+struct sync_result sync_history(const struct sync_options *options)
+{
+    struct scene *scene = scene_new(options);
+    struct sync_result result = {.nodes = scene->layout.nodes};
+
+    if (options->zones)
+        zones_play(scene);
+    else
+        play_and_recover(scene, options, &result);
     if (scene->checker.failed && scene->verbose)
         print_tables(scene);
     result.ok = !scene->checker.failed;

@@ -18,6 +18,7 @@ struct sync_options {
     unsigned seconds;          /* of faults; 0: drawn from the seed */
     const struct plant *plant; /* NULL: none */
     bool moving;               /* slots move between the shards (mover.h) */
+    bool zones;                /* zones are lost one after another, without random faults (zones.h) */
     bool new_masters;          /* the faults aim at masters that have just been promoted (faults.h) */
     bool sick;                 /* nodes fall sick (outbreak.h) */
     bool verbose;

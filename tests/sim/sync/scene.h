@@ -12,6 +12,7 @@
 #include "oracle.h"
 #include "outbreak.h"
 #include "server.h"
+#include "zones.h"
 
 enum { SCENE_TEXT_MAX = 160 };
 
@@ -41,6 +42,7 @@ struct scene {
     struct outbreak outbreak;
     struct cargo cargo;
     struct mover mover;
+    struct zones zones;
     bool blackout; /* the crashes that happen now are power cuts */
 
     uint32_t writes, histories; /* the last ids that were given out */
