@@ -17,6 +17,7 @@
 
 #include "cluster/bus/message.h"
 #include "cluster/failover/election.h"
+#include "cluster/failover/resign.h"
 #include "cluster/failover/stepdown.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
@@ -124,7 +125,7 @@ static bool wants_term(const struct cluster *c)
         return true;
     if (!sync_is_electable(c, c->myself))
         return false;
-    return node_is_master(c->myself) ? !term_is_yielding(c) : election_is_won(c);
+    return node_is_master(c->myself) ? !term_is_yielding(c) && !resign_is_fenced(c) : election_is_won(c);
 }
 
 static void stand(struct cluster *c)
