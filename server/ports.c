@@ -68,7 +68,7 @@ static enum err listen_as_set(struct ports *p)
     options = (struct listener_options){
         .node = p->node, .loop = p->ask.loop, .bind = o.bind, .bind_count = o.bind_count, .port = o.port,
         .tls_port = o.tls_port, .backlog = o.backlog, .unix_path = o.unix_path, .unix_group = o.unix_group,
-        .unix_permissions = o.unix_permissions, .accept = adopt, .context = p->workers};
+        .unix_permissions = o.unix_permissions, .obeys_fence = true, .accept = adopt, .context = p->workers};
     e = listener_open(&options, &p->listener);
     if (e == OK) {
         atomic_store(&p->node->port, o.port);

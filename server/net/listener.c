@@ -177,7 +177,7 @@ static enum err add_socket(struct listener *l, int fd, unsigned flags)
     socket->fd = fd;
     socket->flags = flags;
     socket->poll.data = socket;
-    if (l->options.accept == NULL)
+    if (l->options.obeys_fence)
         clients_add_listener(l->options.node->clients, fd);
     if (!l->paused)
         uv_poll_start(&socket->poll, UV_READABLE, on_ready);

@@ -30,6 +30,7 @@ struct listener_options {
     const char *unix_group;  /* NULL or "": the process's own; a name or a number */
     unsigned unix_permissions; /* 0: as the umask says */
     bool paused;             /* the TCP addresses are bound, but nothing listens before listener_set_listening */
+    bool obeys_fence; /* while the clients are fenced, other threads close its new connections (server/client/fence.h) */
     bool has_own_limits;     /* maxclients and protected mode do not apply; the limit of open files still does */
     listener_accept *accept;
     void *context;
