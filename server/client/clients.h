@@ -188,6 +188,9 @@ bool client_is_subscribed(const struct client *c);
 /* What waits to be sent to it, bytes: pushed and not yet written to the socket. */
 uint64_t client_output_bytes(const struct client *c);
 
+/* Wakes its worker, and returns how many turns that worker has made. The number rises soon unless the worker is held up. */
+uint64_t client_wake_worker(const struct client *c);
+
 /* Closes it soon, after what it was already told. */
 void client_close(struct client *c);
 

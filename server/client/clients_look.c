@@ -9,6 +9,14 @@
 
 /* ---- Figures of one ---- */
 
+uint64_t client_wake_worker(const struct client *c)
+{
+    uint64_t turns = LOAD(c->worker->turns);
+
+    uv_async_send(&c->worker->wake);
+    return turns;
+}
+
 uint64_t client_output_bytes(const struct client *c)
 {
     return LOAD(c->output_bytes) + LOAD(c->inbox_bytes);

@@ -109,6 +109,8 @@ void http_ready(const struct http_request *r, struct http_answer *a)
 {
     const char *why = why_not_ready(r->node);
 
+    if (why == NULL && node_replication(r->node) != NULL)
+        why = repl_why_not_ready(node_replication(r->node));
     if (why != NULL)
         a->status = UNAVAILABLE;
     buf_append_format(&a->body, "%s\n", why != NULL ? why : "ready");

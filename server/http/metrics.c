@@ -101,6 +101,7 @@ const struct metric metrics_own[] = {
     G("sync_commit_seconds", "sync_commit_usec", US, "Moving average of the time that a reply waits for its commit."),
     C("sync_members_dropped", "sync_members_dropped", 1, "Replicas that this master has dropped from the in-sync set."),
     C("sync_unknown_outcomes", "sync_unknown_outcomes", 1, "Connections that were closed because the outcome of a command was unknown."),
+    G("sync_replicas_kept_out", "sync_replicas_kept_out", 1, "Replicas that may not join yet, because they were dropped repeatedly."),
     /* Processor */
     C("cpu_system_seconds", "used_cpu_sys", 1, "System CPU time."),
     C("cpu_user_seconds", "used_cpu_user", 1, "User CPU time."),

@@ -41,6 +41,7 @@ struct commit_gate {
     struct commit_gate_holder holder;
 
     _Atomic int64_t held_clients, commit_us;
+    _Atomic msec_t patient_until_ms;
     _Atomic uint64_t unknown_outcomes;
 };
 
@@ -223,6 +224,12 @@ void commit_gate_advance(struct commit_gate *g, lsn_t position, int64_t lease_un
     unlock_and_announce(g, news);
 }
 
+void commit_gate_start_sync(struct commit_gate *g)
+{
+    pthread_mutex_lock(&g->lock);
+    unlock_and_announce(g, (struct news){.sync = true});
+}
+
 enum err commit_gate_sync(struct commit_gate *g, lsn_t position)
 {
     enum commit_mode mode = commit_gate_mode(g);
@@ -344,13 +351,18 @@ enum err commit_gate_await_copy(struct commit_gate *g, struct commit_ticket tick
 
 void commit_gate_set_patience(struct commit_gate *g, msec_t patience_ms)
 {
-    if (patience_ms != commit_gate_patience(g))
+    if (patience_ms != atomic_load(&g->patience_ms))
         atomic_store(&g->patience_ms, patience_ms);
 }
 
 msec_t commit_gate_patience(const struct commit_gate *g)
 {
-    return atomic_load(&g->patience_ms);
+    return clock_steady_ms() < atomic_load(&g->patient_until_ms) ? 0 : atomic_load(&g->patience_ms);
+}
+
+void commit_gate_note_progress(struct commit_gate *g)
+{
+    atomic_store(&g->patient_until_ms, clock_steady_ms() + atomic_load(&g->patience_ms));
 }
 
 void commit_gate_count_held(struct commit_gate *g, int64_t change)

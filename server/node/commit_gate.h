@@ -75,6 +75,12 @@ void commit_gate_set_stalled(struct commit_gate *g, bool stalled);
 /* A connection whose output has been held for longer than this is closed. 0: never. The default is 30 seconds. */
 void commit_gate_set_patience(struct commit_gate *g, msec_t patience_ms);
 
+/* A member is making progress on a large change, so the patience with all held output begins anew. */
+void commit_gate_note_progress(struct commit_gate *g);
+
+/* Has the own log synced soon, even if no output waits for that. */
+void commit_gate_start_sync(struct commit_gate *g);
+
 struct commit_gate_figures {
     uint64_t held_clients;     /* connections whose output waits for a commit or a lease now */
     uint64_t unknown_outcomes; /* connections that were closed with held output, since the start */
@@ -165,7 +171,7 @@ struct commit_gate_holder {
 };
 void commit_gate_set_holder(struct commit_gate *g, const struct commit_gate_holder *holder); /* copied; NULL: none */
 
-msec_t commit_gate_patience(const struct commit_gate *g);
+msec_t commit_gate_patience(const struct commit_gate *g); /* 0: no connection is to be closed now */
 void commit_gate_count_held(struct commit_gate *g, int64_t change);
 void commit_gate_count_unknown(struct commit_gate *g);
 void commit_gate_count_wait(struct commit_gate *g, int64_t waited_us);

@@ -22,9 +22,11 @@ room(server_replication
         state/slot_imports.c
         state/slot_keys.c
         sync/repl_sync.c
+        sync/repl_sync_delay.c
         sync/repl_sync_master.c
         sync/repl_sync_pair.c
         sync/repl_sync_replica.c
+        sync/sync_backoff.c
         sync/sync_pair.c
         sync/sync_peers.c
         master/full_sync_checkpoint.c
@@ -37,9 +39,11 @@ room(server_replication
         master/repl_rewind_serve.c
         master/repl_serve.c
         master/repl_wait.c
+        replica/apply_progress.c
         replica/full_sync_load.c
         replica/full_sync_receive.c
         replica/full_sync_resume.c
+        replica/repl_acks.c
         replica/repl_apply.c
         replica/repl_apply_multi.c
         replica/repl_apply_threads.c
@@ -48,11 +52,14 @@ room(server_replication
         replica/repl_link.c
         replica/repl_lost_writes.c
         replica/repl_peer.c
+        replica/repl_ready.c
         replica/repl_replica.c
         replica/repl_rewind.c
         replica/repl_stream.c
+        replica/replica_lag.c
         repl.c
         repl_info.c
         repl_role.c
+        repl_successor.c
     USES base engine_set engine_type engine_key engine_store persistence persistence_rdb cluster server_conf server_node server_client server_run server_net server_stat server_pubsub server_script
     LIBRARIES PkgConfig::LIBUV Threads::Threads)

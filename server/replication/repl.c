@@ -42,6 +42,8 @@ static enum err settings_read(void *context, struct config *c)
     atomic_store(&s->announced, config_bool(c, "replica-announced"));
     atomic_store(&s->skips_unapplied, config_bool(c, "replica-skip-unapplied"));
     atomic_store(&s->follows_empty_master, config_bool(c, "replica-follow-empty-master"));
+    atomic_store(&s->node_timeout_ms, config_int(c, "cluster-node-timeout"));
+    atomic_store(&s->no_failover, node_has_bus(r->node) && config_bool(c, "cluster-replica-no-failover"));
     pthread_mutex_lock(&r->list.lock);
     repl_count_good(r, clock_steady_ms());
     pthread_mutex_unlock(&r->list.lock);
@@ -79,7 +81,8 @@ static void settings_open(struct repl *r)
     static const char *const names[] = {"repl-timeout", "repl-ping-replica-period", "min-replicas-to-write",
                                         "min-replicas-max-lag", "replica-priority", "replica-serve-stale-data",
                                         "replica-announced", "repl-copies-max", "repl-copy-files", "repl-copy-hold-seconds",
-                                        "repl-apply-threads", "replica-skip-unapplied", "replica-follow-empty-master"};
+                                        "repl-apply-threads", "replica-skip-unapplied", "replica-follow-empty-master",
+                                        "cluster-node-timeout", "cluster-replica-no-failover"};
     struct config *c = node_config(r->node);
 
     (void)settings_read(r, c);

@@ -15,6 +15,10 @@ struct repl_failover {
     bool force;
     msec_t deadline_ms; /* 0: none */
     msec_t retry_ms;    /* after a failure to take the role back: when to try again */
+
+    /* The last target that has refused to take over. */
+    char refused_host[REPL_HOST_MAX];
+    int refused_port;
 };
 
 /* ---- repl_role.c ---- */
@@ -23,6 +27,10 @@ enum err repl_role_follow(struct repl *r) WARN_UNUSED;
 enum err repl_role_lead(struct repl *r) WARN_UNUSED;
 void repl_failover_tick(struct repl *r, msec_t now_ms);
 const char *repl_failover_name(const struct repl *r);
+
+/* ---- repl_successor.c ---- */
+/* Under role.lock: the replica that FAILOVER can hand over to now. With `force`, it need not have the whole log. */
+bool repl_successor_find(struct repl *r, bool force, char ip[REPL_IP_MAX], int *port);
 
 /* ---- repl_info.c ---- */
 void repl_info(void *repl, struct buf *out);

@@ -267,17 +267,6 @@ bool repl_is_failing_over(const struct repl *r)
     return atomic_load(&r->role.failover_state) != FAILOVER_NONE;
 }
 
-static bool is_target(struct repl *r, const struct replica *p)
-{
-    char ip[REPL_IP_MAX];
-    int port;
-
-    if (p->gone || p->state != REPLICA_ONLINE || !repl_sync_may_take_over(r, p))
-        return false;
-    replica_address(p, ip, &port);
-    return r->failover->port == 0 || (port == r->failover->port && strcmp(ip, r->failover->host) == 0);
-}
-
 enum err repl_failover_parse(struct call *c, struct failover_words *f)
 {
     for (size_t i = 1; i < c->argc; i++) {
@@ -384,24 +373,6 @@ enum err repl_failover(struct repl *r, struct call *c)
     return e;
 }
 
-/* Under role.lock: who has everything, if anybody. */
-static bool caught_up(struct repl *r, char ip[REPL_IP_MAX], int *port, bool force)
-{
-    lsn_t tail = wal_tail(r->wal);
-    bool found = false;
-
-    if (!force && !repl_sync_is_settled(r)) /* held replies would be lost with the term */
-        return false;
-    pthread_mutex_lock(&r->list.lock);
-    for (const struct replica *p = r->list.replicas; p != NULL && !found; p = p->next)
-        if (is_target(r, p) && (force || p->acked >= tail)) {
-            replica_address(p, ip, port);
-            found = true;
-        }
-    pthread_mutex_unlock(&r->list.lock);
-    return found;
-}
-
 struct step_down {
     struct repl *repl;
     lsn_t acknowledged;
@@ -432,7 +403,7 @@ static void waits_tick(struct repl *r, msec_t now_ms)
     char ip[REPL_IP_MAX];
     int port = 0;
 
-    if (caught_up(r, ip, &port, forced) && (forced || step_down_at(r, tail))) {
+    if (repl_successor_find(r, forced, ip, &port) && (forced || step_down_at(r, tail))) {
         atomic_store(&r->role.failover_state, FAILOVER_RUNS);
         follow(r);
         must(follow_address(r, ip, port, true), "failing over");
@@ -444,6 +415,7 @@ static void waits_tick(struct repl *r, msec_t now_ms)
 
 static void take_role_back(struct repl *r, msec_t now_ms)
 {
+    r->failover->refused_port = repl_master_address(r, r->failover->refused_host);
     if (lead(r) == OK) {
         failover_end(r);
         return;

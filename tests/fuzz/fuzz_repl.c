@@ -32,12 +32,12 @@ static void history(struct slice text)
 /* Words are cut at zero bytes. */
 static void words(struct slice text)
 {
-    struct slice words[10] = {SLICE_LITERAL("REPLCONF")};
+    struct slice words[16] = {SLICE_LITERAL("REPLCONF")};
     struct repl_tail tail;
     struct repl_ack a;
     size_t count = 1;
 
-    while (text.size > 0 && count < 10) {
+    while (text.size > 0 && count < sizeof words / sizeof *words) {
         const uint8_t *end = memchr(text.data, 0, text.size);
         size_t n = end != NULL ? (size_t)(end - text.data) : text.size;
 

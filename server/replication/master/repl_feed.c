@@ -47,7 +47,8 @@ static bool reader_ready(struct repl *r, struct replica *p)
 /* Fills the chunk from the log. A frame may be far larger than a chunk. */
 static enum err chunk_fill(struct replica *p, struct buf *chunk)
 {
-    buf_clear(chunk);
+    const bool is_continued = p->unsent.size > 0;
+
     while (chunk->size < REPL_FEED_CHUNK) {
         size_t size;
 
@@ -63,8 +64,32 @@ static enum err chunk_fill(struct replica *p, struct buf *chunk)
         size = p->unsent.size < REPL_FEED_CHUNK ? p->unsent.size : REPL_FEED_CHUNK;
         buf_append(chunk, p->unsent.data, size);
         p->unsent = slice_of(p->unsent.data + size, p->unsent.size - size);
+        if (is_continued && p->unsent.size == 0) /* otherwise a series of large frames would leave no place for messages */
+            break;
     }
     return OK;
+}
+
+/*
+ * Between two frames, at the start of the stream and before a long stretch of it. The replica learns how far behind it is. A synchronous
+ * one also gets a beat, without which it could not grant a lease during a large first frame.
+ */
+static void add_messages_before(struct repl *r, struct replica *p, struct buf *chunk)
+{
+    const lsn_t end = wal_written(r->wal);
+
+    if (p->has_begun && (end == p->told_log_end || end < p->sent + REPL_FEED_CHUNK))
+        return;
+    p->has_begun = true;
+    p->told_log_end = end;
+    if (p->sync.term != 0)
+        (void)repl_sync_feed(r, p, chunk);
+    if (!p->hears_log_end)
+        return;
+    words_head(chunk, 3);
+    words_add(chunk, SLICE_LITERAL("REPLCONF"));
+    words_add(chunk, SLICE_LITERAL(REPL_LOG_END));
+    words_add_number(chunk, (int64_t)end);
 }
 
 /* Sends what there is, as far as the replica takes it. Returns the milliseconds after which it needs another look. */
@@ -74,6 +99,9 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
     int rest_ms = IDLE_MS;
 
     while (client_output_bytes(p->client) < REPL_FEED_PENDING_MAX && e == OK) {
+        buf_clear(chunk);
+        if (p->unsent.size == 0)
+            add_messages_before(r, p, chunk);
         e = chunk_fill(p, chunk);
         if (p->sync.term != 0 && p->unsent.size == 0 && (e == OK || e == ERR_NOT_FOUND))
             rest_ms = repl_sync_feed(r, p, chunk);
@@ -108,6 +136,7 @@ static size_t collect(struct repl *r, struct replica **online)
     size_t count = 0;
 
     pthread_mutex_lock(&r->list.lock);
+    r->list.feed_rounds++;
     while (*at != NULL) {
         struct replica *p = *at;
 

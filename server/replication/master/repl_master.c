@@ -16,6 +16,7 @@ void repl_master_open(struct repl *r)
 {
     r->master = xcalloc(1, sizeof *r->master);
     r->master->backlog_hold = -1;
+    r->list.feed_thread = &r->master->feed_thread;
     r->master->ship.helds = helds_open(r);
     repl_rewind_serve_open(r);
 }

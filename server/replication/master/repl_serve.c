@@ -106,6 +106,7 @@ static enum err acknowledge(struct repl *r, struct call *c, const struct repl_ac
     if (ack->has_fsynced && ack->fsynced > p->fsynced)
         p->fsynced = ack->fsynced;
     p->acked_ms = clock_steady_ms();
+    p->condition = ack->condition;
     if (p->wants_ack) {
         p->wants_ack = false;
         p->state = REPLICA_ONLINE;
@@ -127,6 +128,7 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
     } else if (slice_is(name, "capa")) {
         p->capa_eof |= slice_is(value, "eof");
         p->capa_psync2 |= slice_is(value, "psync2");
+        p->capa_log_end |= slice_is(value, REPL_LOG_END);
         p->capa_files |= slice_is(value, COPY_CAPA);
         p->capa_format |= slice_is(value, COPY_FORMAT_CAPA);
         p->capa_format_7 |= slice_is(value, COPY_FORMAT_7_CAPA);
@@ -202,6 +204,7 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     pthread_mutex_lock(&r->list.lock);
     unlink_from(&r->list.strays, p);
     p->listed = true;
+    p->hears_log_end = p->capa_log_end;
     p->state = state;
     p->from = p->sent = p->acked = from;
     p->acked_ms = clock_steady_ms();

@@ -260,6 +260,7 @@ void applier_together(struct applier *a, const struct stream_transaction *t, str
             applier_give_up(a, "the values that the transaction changes do not fit into memory");
         else
             apply_step(a, &s);
+        atomic_fetch_add_explicit(&a->repl->replica->transaction_commands, 1, memory_order_relaxed);
     }
     applier_commit(a, raw);
     execute_keys_begin(&a->x); /* frees a long list of keys */

@@ -26,6 +26,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/machine.h"
 #include "base/spin.h"
 #include "base/thread.h"
@@ -245,6 +246,17 @@ struct repl_lanes *repl_lanes_new(struct repl *repl, struct executor *x, size_t 
         check(thread_start(&lane->thread, name, lane_thread, lane) == OK);
     }
     return l;
+}
+
+int64_t repl_lanes_cpu_us(const struct repl_lanes *l)
+{
+    int64_t sum_us = 0;
+    clockid_t clock;
+
+    for (size_t i = 0; i < l->count; i++)
+        if (pthread_getcpuclockid(l->lanes[i].thread, &clock) == 0)
+            sum_us += clock_us(clock);
+    return sum_us;
 }
 
 void repl_lanes_free(struct repl_lanes *l)

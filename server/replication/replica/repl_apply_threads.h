@@ -24,6 +24,7 @@ enum { WAVE_COMMANDS_MAX = 256, WAVE_COMMANDS_MIN = 16, LANES_MAX = 16 };
 struct repl_lanes *repl_lanes_new(struct repl *repl, struct executor *x, size_t count);
 void repl_lanes_free(struct repl_lanes *l); /* accepts NULL */
 size_t repl_lanes_count(const struct repl_lanes *l);
+int64_t repl_lanes_cpu_us(const struct repl_lanes *l); /* the processor time that they have used; any thread */
 
 /* How many threads apply the stream when nobody says: one up to three cores, else half of the cores, at most eight. */
 size_t repl_lanes_by_cores(size_t cores);

@@ -99,11 +99,11 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     WORDS_STR(request, "REPLCONF", "version", VALKEY_VERSION); /* Redis refuses it, which does no harm */
     TRY(repl_wire_ask(w, request, &line));
     if (!takes_files(w->repl)) {
-        WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2");
+        WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", REPL_LOG_END);
         return repl_wire_ask(w, request, &line);
     }
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa", COPY_FORMAT_7_CAPA,
-              "capa", COPY_LIBRARIES_CAPA); /* Redis ignores ours */
+              "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END); /* Redis ignores ours */
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->replica->receive, &place))
         return OK;
@@ -163,7 +163,7 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     return OK;
 }
 
-static enum err go_on(struct repl_wire *w, const char *replid)
+static enum err go_on(struct repl_wire *w, const char *replid, const struct repl_peer_history *primary)
 {
     struct repl *r = w->repl;
     struct history h;
@@ -175,7 +175,7 @@ static enum err go_on(struct repl_wire *w, const char *replid)
     }
     receive_discard(r->replica->receive);
     log_event(LOG_NOTICE, "primary_continues offset=%llu", (unsigned long long)wal_tail(r->wal));
-    return repl_stream_run(w);
+    return repl_stream_run(w, primary);
 }
 
 static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, const struct repl_peer_history *primary)
@@ -197,7 +197,7 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
     TRY(repl_unapplied_replaced(r));
     if (primary->known && strcmp(primary->history.replid, replid) == 0) /* it may have changed since it was asked */
         TRY(wal_history_inherit(r->wal, &primary->history));
-    return repl_stream_run(w);
+    return repl_stream_run(w, primary);
 }
 
 /* Whether the target, or a master that it follows now, has continued this node's history. */
@@ -279,7 +279,7 @@ static enum err talk(struct repl_wire *w)
     buf_free(&request);
     TRY(e);
     if (repl_text_continue(line, replid))
-        return go_on(w, replid);
+        return go_on(w, replid, &primary);
     if (repl_text_fullresync(line, replid, &offset))
         return copy_all(w, replid, offset, &primary);
     if (slice_starts(line, "-" REPL_DATA_LOST))

@@ -21,6 +21,9 @@ enum err repl_load_resume(struct wal *wal, struct store *store) WARN_UNUSED;
 /* Whose data this is, how far, and whether it is whole. Takes one short lock. */
 void repl_report(struct repl *r, struct cluster_replication *out);
 
+/* Why a replica with complete data is not ready to take over, in a few words. NULL if it is, and on a master. It needs no disk. */
+const char *repl_why_not_ready(struct repl *r);
+
 /* The master has answered the probe of that report. */
 void repl_probe_answered(struct repl *r, uint64_t probe);
 

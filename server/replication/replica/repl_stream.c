@@ -6,7 +6,7 @@
  * (2) The position moves by whole frames, so a link that breaks inside MULTI asks for all of it again.
  * (3) What cannot be applied is still counted, as a MARK of its bytes, but the link ends before the next ACK (repl_unapplied.h).
  * (4) An ACK tells what is applied and in the log's file; FACK what is on stable storage.
- * (5) On a synchronous link the master puts messages between the frames. They are the only bytes that do not go into the log.
+ * (5) A Cairn master puts messages between the frames. They are the only bytes that do not go into the log.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -14,9 +14,9 @@
 #include "base/array.h"
 #include "base/clock.h"
 #include "base/spool.h"
-#include "base/words.h"
 #include "server/client/clients.h"
 #include "server/pubsub/pubsub.h"
+#include "server/replication/replica/repl_acks.h"
 #include "server/replication/replica/repl_apply.h"
 #include "server/replication/replica/repl_apply_threads.h"
 #include "server/replication/replica/replica_priv.h"
@@ -25,7 +25,6 @@
 #include "server/run/resp.h"
 
 enum {
-    ACK_MS = 1000,
     AHEAD_MAX = 64,                   /* of one thread; else WAVE_COMMANDS_MAX */
     WAVE_BYTES_MAX = 256 << 10,       /* of a wave: its slots are locked while all of it is done */
     WAVE_REQUEST_BYTES_MAX = 16 << 10,
@@ -55,8 +54,7 @@ struct stream {
     size_t request_count, request_capacity;
     size_t scanned;     /* bytes behind in_at that belong to an unfinished MULTI */
     bool in_multi;
-    msec_t acked_ms;
-    struct buf ack;
+    struct repl_acks *acks;
 };
 
 /* ---- The bytes ---- */
@@ -69,8 +67,10 @@ static void lanes_fit(struct stream *st)
 
     if (wanted == (st->lanes != NULL ? repl_lanes_count(st->lanes) : 1))
         return;
+    repl_acks_set_lanes(st->acks, NULL);
     repl_lanes_free(st->lanes);
     st->lanes = wanted > 1 ? repl_lanes_new(r, &st->a.x, wanted) : NULL;
+    repl_acks_set_lanes(st->acks, st->lanes);
 }
 
 static enum err parse_at(struct stream *st, struct resp_parser *parser, size_t at, struct resp_words *words,
@@ -251,9 +251,11 @@ static enum err step(struct stream *st)
     q = &a->requests[a->next];
     plan = &a->plans[a->next++];
     end = w->in_at + st->scanned + q->used;
-    if (st->synchronous && !st->in_multi && !plan->single) {
-        enum err e = repl_sync_message(w, a->words.words + q->first, q->argc);
+    if (!st->in_multi && !plan->single) {
+        enum err e = repl_ready_message(st->repl, a->words.words + q->first, q->argc);
 
+        if (e == ERR_NOT_FOUND && st->synchronous)
+            e = repl_sync_message(w, a->words.words + q->first, q->argc);
         if (e != ERR_NOT_FOUND) {
             w->in_at = end;
             return e;
@@ -292,35 +294,6 @@ static enum err settle(struct stream *st)
     return wal_fsync_policy(r->wal) == WAL_FSYNC_ALWAYS ? wal_sync_to(r->wal, wal_tail(r->wal)) : wal_write(r->wal);
 }
 
-static void add_field(struct buf *out, const char *name, int64_t number)
-{
-    words_add(out, slice_str(name));
-    words_add_number(out, number);
-}
-
-static enum err acknowledge(struct stream *st)
-{
-    struct repl_wire *w = st->wire;
-    lsn_t durable = wal_durable(st->repl->wal);
-    msec_t lease_ms;
-    int64_t beat;
-
-    TRY(repl_dialect_check(st->repl));
-    st->a.ack_now = false;
-    st->acked_ms = clock_steady_ms();
-    buf_clear(&st->ack);
-    words_head(&st->ack, st->synchronous ? 9 : 5);
-    words_add(&st->ack, SLICE_LITERAL("REPLCONF"));
-    add_field(&st->ack, "ACK", (int64_t)wal_written(st->repl->wal));
-    add_field(&st->ack, "FACK", (int64_t)durable);
-    if (st->synchronous) {
-        TRY(repl_sync_grant(w, durable, &beat, &lease_ms));
-        add_field(&st->ack, "BEAT", beat);
-        add_field(&st->ack, "LEASE", lease_ms);
-    }
-    return repl_wire_send(w, buf_slice(&st->ack));
-}
-
 /* A change that is being received is copied twice when it is applied. Without disk space those copies would be in memory. */
 static enum err check_room(const struct stream *st, uint64_t received)
 {
@@ -334,7 +307,8 @@ static enum err follow(struct stream *st)
 {
     struct repl_wire *w = st->wire;
 
-    TRY(acknowledge(st));
+    TRY(repl_acks_open(w, st->synchronous, &st->acks));
+    TRY(repl_acks_send(st->acks, true));
     for (;;) {
         uint64_t not_applied = atomic_load_explicit(&st->repl->unapplied.commands, memory_order_relaxed);
         enum err e = step(st);
@@ -355,11 +329,11 @@ static enum err follow(struct stream *st)
         if (e != ERR_AGAIN)
             return e;
         TRY(repl_sync_settle(w, &news));
-        if (news || st->a.ack_now || clock_steady_ms() - st->acked_ms >= ACK_MS)
-            TRY(acknowledge(st));
+        TRY(repl_acks_send(st->acks, news || st->a.ack_now));
+        st->a.ack_now = false;
         had = w->in.size - w->in_at;
         TRY(check_room(st, had));
-        e = repl_wire_fill_until(w, st->acked_ms + ACK_MS);
+        e = repl_acks_await_input(st->acks);
         if (e != OK && e != ERR_AGAIN)
             return e;
         if (e == OK)
@@ -367,7 +341,7 @@ static enum err follow(struct stream *st)
     }
 }
 
-enum err repl_stream_run(struct repl_wire *w)
+enum err repl_stream_run(struct repl_wire *w, const struct repl_peer_history *master)
 {
     struct repl *r = w->repl;
     struct stream st = {.repl = r, .wire = w};
@@ -387,10 +361,12 @@ enum err repl_stream_run(struct repl_wire *w)
     st.parser.authenticated = st.again.authenticated = true;
     if (!wal_selected(r->wal, &st.a.db))
         st.a.db = 0;
+    repl_ready_begin(r, master);
     repl_copy_set_confirmed(r, true);
     st.synchronous = repl_sync_stream_begin(r);
     atomic_store(&r->link.state, REPL_LINK_CONNECTED);
     e = follow(&st);
+    repl_acks_close(st.acks);
     repl_sync_stream_end(r);
     repl_dialect_end(r);
     client_link_end(st.a.listed);
@@ -401,6 +377,5 @@ enum err repl_stream_run(struct repl_wire *w)
     resp_words_free(&st.aheads[0].words);
     resp_words_free(&st.aheads[1].words);
     transaction_free(&st);
-    buf_free(&st.ack);
     return e;
 }

@@ -7,6 +7,7 @@
 #include "base/background.h"
 #include "persistence/lost_writes.h"
 #include "server/replication/replica/repl_replica.h"
+#include "server/replication/replica/replica_lag.h"
 #include "server/replication/state/repl_copy_state.h"
 #include "server/replication/state/repl_state.h"
 #include "server/replication/state/repl_unapplied.h"
@@ -35,6 +36,9 @@ struct repl_replica {
     bool failover_psync;             /* the next PSYNC says FAILOVER */
     char link_error[REPL_ERROR_MAX]; /* why the last link ended; one line */
     struct lost_writes_sum lost;
+    struct replica_lag lag;
+    bool has_heard_log_end; /* in the present stream */
+    bool master_is_replica;
 
     /* The link thread's */
     struct copy_peer peer; /* after repl_peer_check */
@@ -51,6 +55,7 @@ struct repl_replica {
     _Atomic int64_t copy_total;            /* -1 unknown */
     _Atomic uint64_t waves, wave_commands; /* applied by lanes */
     _Atomic uint64_t input_bytes;
+    _Atomic uint64_t transaction_commands; /* executed inside MULTI */
 };
 
 /* How many threads execute commands of the stream; 1: the link thread alone. */
@@ -92,7 +97,13 @@ enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn) WARN_
 
 /* ---- repl_stream.c ---- */
 /* Applies the stream until the link ends; returns why, with text. */
-enum err repl_stream_run(struct repl_wire *w) WARN_UNUSED;
+enum err repl_stream_run(struct repl_wire *w, const struct repl_peer_history *master) WARN_UNUSED;
+
+/* ---- repl_ready.c; for the link thread ---- */
+/* The stream of this master begins. */
+void repl_ready_begin(struct repl *r, const struct repl_peer_history *master);
+/* Takes REPL_LOG_END from the stream. ERR_NOT_FOUND: the request is something else. */
+enum err repl_ready_message(struct repl *r, const struct slice *argv, size_t argc) WARN_UNUSED;
 
 /* ---- repl_imports.c; for the link thread ---- */
 /* Before PSYNC: reads r->replica->imports from its file. */

@@ -19,6 +19,8 @@ enum { REPL_HOST_MAX = 256 };
 struct repl_settings {
     _Atomic int64_t timeout_ms, ping_ms, min_replicas, max_lag_ms, priority, copies_max, copy_hold_ms, apply_threads;
     atomic_bool serve_stale, announced, copy_files, skips_unapplied, follows_empty_master;
+    _Atomic int64_t node_timeout_ms;
+    atomic_bool no_failover; /* cluster-replica-no-failover, where it applies */
 };
 
 enum repl_failover_state { FAILOVER_NONE, FAILOVER_WAITS, FAILOVER_RUNS };

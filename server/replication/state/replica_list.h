@@ -8,7 +8,9 @@
 #include <stdatomic.h>
 
 #include "server/replication/wire/full_sync_frame.h"
+#include "server/replication/wire/repl_text.h"
 
+struct background;
 struct repl;
 
 enum { REPL_IP_MAX = 64 };
@@ -24,6 +26,8 @@ struct sync_feed {
     int64_t beat_us;
     lsn_t told_commit;
     uint64_t told_version;
+    /* Under list.lock */
+    uint64_t worker_turns_seen;
 };
 
 /* A connection that said REPLCONF, PSYNC or SYNC: session->replica. Owned by the list; the session lets it go. */
@@ -51,6 +55,8 @@ struct replica {
     enum replica_state state;
     lsn_t acked, fsynced;
     msec_t acked_ms;
+    struct repl_condition condition; /* from its last acknowledgement */
+    bool capa_log_end;
     struct sync_feed sync;
     struct { /* full_sync_hold.c */
         bool held;
@@ -59,6 +65,9 @@ struct replica {
     } backlog;
     /* Feed thread only, once ONLINE */
     lsn_t from; /* set before it becomes ONLINE: what it has */
+    bool hears_log_end; /* capa_log_end at the time of PSYNC */
+    bool has_begun;
+    lsn_t told_log_end;
     struct wal_reader *reader;
     lsn_t sent;
     struct slice unsent; /* the rest of the frame that ends at `sent`; borrowed from the reader */
@@ -68,6 +77,9 @@ struct replica_list {
     pthread_mutex_t lock;
     struct replica *replicas; /* their PSYNC was accepted */
     struct replica *strays;   /* they have sent REPLCONF, but no PSYNC yet */
+    uint64_t feed_rounds;     /* how often the feed thread has gone through the list */
+    /* Set once */
+    struct background *feed_thread;
     /* Changed under the lock, and read without it */
     atomic_size_t listed; /* the length of `replicas` */
     atomic_size_t good;   /* those that are online and have acknowledged recently */

@@ -104,6 +104,17 @@ bool repl_sync_is_settled(struct repl *r)
     return commit_gate_mode(r->sync->gate) != COMMIT_MASTER || commit_gate_position(r->sync->gate) >= wal_tail(r->wal);
 }
 
+bool repl_sync_awaits_membership(struct repl *r)
+{
+    struct repl_sync *s = r->sync;
+    bool awaits;
+
+    pthread_mutex_lock(&s->lock);
+    awaits = s->view.state != SYNC_OFF && !s->view.member && s->view.record.member_count < SYNC_MEMBERS_MAX;
+    pthread_mutex_unlock(&s->lock);
+    return awaits;
+}
+
 uint64_t repl_sync_known_term(struct repl *r)
 {
     uint64_t term;
@@ -186,6 +197,7 @@ static void sync_run(void *context)
 
     while (background_wait(&s->thread, wait_ms)) {
         pthread_mutex_lock(&s->lock);
+        repl_sync_excuse_own_delay(s);
         repl_sync_master_tick(s);
         if (s->offer.state == OFFER_WAITING)
             repl_sync_take_offer(s);
@@ -205,7 +217,6 @@ static enum err settings_read(void *context, struct config *c)
     atomic_store(&s->wanted, config_bool(c, "sync-replication"));
     atomic_store(&s->timeout_ms, config_int(c, "sync-replica-timeout"));
     atomic_store(&s->lease_ms, cluster && node_timeout_ms / 2 < SYNC_LEASE_MAX_MS ? node_timeout_ms / 2 + 1 : SYNC_LEASE_MAX_MS);
-    atomic_store(&s->never_joins, cluster && config_bool(c, "cluster-replica-no-failover"));
     commit_gate_set_patience(s->gate, 2 * (node_timeout_ms > atomic_load(&s->timeout_ms) ? node_timeout_ms : atomic_load(&s->timeout_ms)));
     return s->pair != NULL ? repl_pair_configure(s->pair, (unsigned)config_int(c, "sync-min-copies")) : OK;
 }
@@ -217,11 +228,14 @@ void repl_sync_info(struct repl *r, struct buf *out)
     struct repl_sync *s = r->sync;
     struct commit_gate_figures gate = commit_gate_figures(s->gate);
     struct sync_view v;
+    size_t kept_out = 0;
     bool stalled;
 
     pthread_mutex_lock(&s->lock);
     v = s->view;
     stalled = !s->is_replica && (s->stalled || !v.leading);
+    for (size_t i = 0; i < s->peers.count; i++)
+        kept_out += sync_backoff_until_us(&s->peers.backoff, &s->peers.list[i].member) > s->ticked_us;
     pthread_mutex_unlock(&s->lock);
     if (v.state == SYNC_OFF) {
         v = (struct sync_view){.members_dropped = v.members_dropped};
@@ -235,14 +249,14 @@ void repl_sync_info(struct repl *r, struct buf *out)
     buf_append_format(out, "sync_held_clients:%llu\r\nsync_commit_usec:%llu\r\nsync_members_dropped:%llu\r\nsync_unknown_outcomes:%llu\r\n",
                       (unsigned long long)gate.held_clients, (unsigned long long)gate.commit_us, (unsigned long long)v.members_dropped,
                       (unsigned long long)gate.unknown_outcomes);
+    REPL_LINE(out, "sync_replicas_kept_out:%zu", kept_out);
 }
 
 /* ---- Life ---- */
 
 enum err repl_sync_open(struct repl *r)
 {
-    static const char *const names[] = {"sync-replication", "sync-min-copies", "sync-replica-timeout", "cluster-node-timeout",
-                                        "cluster-replica-no-failover"};
+    static const char *const names[] = {"sync-replication", "sync-min-copies", "sync-replica-timeout", "cluster-node-timeout"};
     struct repl_sync *s = xcalloc(1, sizeof *s);
 
     s->repl = r;

@@ -56,13 +56,22 @@ enum err repl_sync_message(struct repl_wire *w, const struct slice *argv, size_t
 /* Everything received has been applied: syncs the log if the master may be waiting for that. *news: an acknowledgement is due. */
 enum err repl_sync_settle(struct repl_wire *w, bool *news) WARN_UNUSED;
 
+struct sync_grant {
+    int64_t beat;
+    msec_t lease_ms;
+};
+
 /*
  * Before the acknowledgement of `durable`: grants the lease, and names the beat that it answers. An error: this stream may no longer be
- * acknowledged, and the link ends.
+ * acknowledged, and the link ends. is_busy: the replica is in the middle of a large change.
  */
-enum err repl_sync_grant(struct repl_wire *w, lsn_t durable, int64_t *beat, msec_t *lease_ms) WARN_UNUSED;
+enum err repl_sync_grant(struct repl_wire *w, lsn_t durable, bool is_busy, struct sync_grant *out) WARN_UNUSED;
+
+/* The same for another thread, while the link thread is busy with the stream. False: nothing may be sent. */
+bool repl_sync_renew(struct repl *r, struct sync_grant *out);
 
 /* Any thread. */
+bool repl_sync_awaits_membership(struct repl *r); /* this node is outside an in-sync set that has room for it */
 void repl_sync_report(struct repl *r, struct cluster_replication *out);
 void repl_sync_outwait_leases(struct repl *r); /* the link has been halted */
 

@@ -4,7 +4,7 @@
  *   replica: REPLCONF SYNC node-id copy-id promise     master: +SYNC record, +ASYNC [record], or -NOTERM ...
  *   master:  REPLCONF COMMIT position beat             between frames; never logged and never counted
  *   master:  REPLCONF RECORD record                    likewise; only outside a cluster, where there is no bus
- *   replica: REPLCONF ACK offset FACK offset BEAT beat LEASE milliseconds
+ *   replica: REPLCONF ACK offset FACK offset BEAT beat LEASE milliseconds [BUSY milliseconds] ...
  *
  * A beat is the master's clock at the time of sending, so the answer itself says when its lease began. Outside a cluster a replica passes
  * the commit position and the record on to its own replicas, which hold their reads in the same way but cannot join.
@@ -16,15 +16,13 @@
 #include "base/words.h"
 #include "server/client/clients.h"
 #include "server/node/commit_gate.h"
+#include "server/node/health.h"
 #include "server/replication/sync/repl_sync_priv.h"
 #include "server/run/call.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 
-enum {
-    TICK_LATE_US = 100000, /* a longer gap between two ticks is the master's own fault */
-    COMMIT_LOOK_MS = 1,    /* a commit position travels with the next data, or alone after this time */
-};
+enum { COMMIT_LOOK_MS = 1 }; /* a commit position travels with the next data, or alone after this time */
 
 /* ---- The commit gate ---- */
 
@@ -58,20 +56,23 @@ static void set_stalled(struct repl_sync *s, bool stalled)
 
 /* ---- Joining and dropping ---- */
 
+/* Whether the shard cannot commit without another member, or may soon need a successor for this master. */
+static bool needs_members(const struct repl_sync *s)
+{
+    return lacks_copies(s) || (s->view.wait_count == 0 && node_health(s->repl->node) != 0);
+}
+
 void repl_sync_master_tick(struct repl_sync *s)
 {
     struct repl *r = s->repl;
-    struct sync_moment m = {commit_gate_now_us(), atomic_load(&s->timeout_ms) * 1000, wal_written(r->wal)};
+    struct sync_moment m = {s->ticked_us, atomic_load(&s->timeout_ms) * 1000, wal_written(r->wal)};
     uint64_t term = s->view.term;
     struct sync_event request;
 
-    if (!s->view.leading) /* replicas cannot connect yet */
-        sync_peers_excuse(&s->peers, m.now_us - s->ticked_us, m.now_us);
-    else if (m.now_us - s->ticked_us > TICK_LATE_US)
-        sync_peers_excuse(&s->peers, m.now_us - s->ticked_us - TICK_LATE_US, m.now_us);
-    s->ticked_us = m.now_us;
     if (!s->view.leading || s->is_replica)
         return;
+    if (needs_members(s))
+        sync_peers_pardon(&s->peers, m.now_us);
     sync_peers_tick(&s->peers, &m);
     repl_sync_advance(s);
     sync_peers_note_end(&s->peers, wal_tail(r->wal));
@@ -182,6 +183,8 @@ void repl_sync_acknowledged(struct repl *r, const struct replica *p, const struc
         return;
     pthread_mutex_lock(&s->lock);
     sync_peers_acknowledge(&s->peers, client_id(p->client), &taken); /* the table has no links of other terms */
+    if (ack->busy_ms > 0 && sync_peers_note_busy(&s->peers, client_id(p->client), (int64_t)ack->busy_ms * 1000, commit_gate_now_us()))
+        commit_gate_note_progress(s->gate);
     repl_sync_advance(s);
     pthread_mutex_unlock(&s->lock);
 }

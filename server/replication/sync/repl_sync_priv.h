@@ -3,6 +3,7 @@
  *
  *   repl_sync.c          the view, the mode of the commit gate, the thread, INFO
  *   repl_sync_master.c   announcements, beats, acknowledgements, joining and dropping
+ *   repl_sync_delay.c    the master's own delay, which does not count against replicas
  *   repl_sync_replica.c  the handshake, leases, and the master's messages in the stream
  *   repl_sync_pair.c     the keeper of the record outside a cluster
  *
@@ -31,7 +32,8 @@ struct sync_link {
     uint64_t term; /* 0: the link is asynchronous */
     char master[SYNC_ID_SIZE + 1];
     lsn_t commit;
-    int64_t beat, answered_beat;
+    int64_t beat, beat_read_us; /* the newest beat, and when it was read; changed under `lock` */
+    int64_t answered_beat;
     lsn_t answered_position;
 };
 
@@ -45,7 +47,6 @@ struct repl_sync {
     /* Settings */
     _Atomic int64_t timeout_ms, lease_ms;
     atomic_bool wanted; /* sync-replication */
-    atomic_bool never_joins;
 
     pthread_mutex_t lock;
     pthread_cond_t changed;    /* of the view, or of the offer */
@@ -58,6 +59,7 @@ struct repl_sync {
     struct sync_peers peers;
     bool stalled;
     int64_t ticked_us;
+    uint64_t feed_rounds_seen; /* the thread's own */
 
     /* On a replica */
     struct sync_offer offer;
@@ -82,6 +84,11 @@ enum err repl_sync_ask(struct repl_sync *s, const struct sync_event *event) WARN
 /* Under `lock`. */
 void repl_sync_advance(struct repl_sync *s);
 void repl_sync_master_tick(struct repl_sync *s); /* releases the lock while it asks the keeper */
+
+/* ---- repl_sync_delay.c ---- */
+
+/* Under `lock`, which it may release. It comes before each tick, and sets ticked_us. */
+void repl_sync_excuse_own_delay(struct repl_sync *s);
 
 /* ---- repl_sync_replica.c ---- */
 

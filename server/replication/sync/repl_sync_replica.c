@@ -154,6 +154,7 @@ enum err repl_sync_message(struct repl_wire *w, const struct slice *argv, size_t
 {
     struct repl_sync *s = w->repl->sync;
     struct sync_record record;
+    int64_t beat;
 
     if (argc < 3 || !slice_is(argv[0], "replconf"))
         return ERR_NOT_FOUND;
@@ -164,9 +165,12 @@ enum err repl_sync_message(struct repl_wire *w, const struct slice *argv, size_t
     }
     if (!slice_is(argv[1], "commit"))
         return ERR_NOT_FOUND;
-    if (argc < 4 || !num_parse_u64(argv[2], &s->link.commit) || !num_parse_i64(argv[3], &s->link.beat))
+    if (argc < 4 || !num_parse_u64(argv[2], &s->link.commit) || !num_parse_i64(argv[3], &beat) || beat < 0 || beat > INT64_MAX / 2)
         return err_set(ERR_PROTOCOL, "the master sent a malformed commit position");
     pthread_mutex_lock(&s->lock);
+    if (beat != s->link.beat)
+        s->link.beat_read_us = commit_gate_now_us();
+    s->link.beat = beat;
     commit_gate_advance(s->gate, s->link.commit, 0);
     pthread_mutex_unlock(&s->lock);
     return OK;
@@ -214,20 +218,38 @@ static void record_lease(struct repl_sync *s, const char *master, msec_t lease_m
         s->lease_end_us = end_us;
 }
 
-enum err repl_sync_grant(struct repl_wire *w, lsn_t durable, int64_t *beat, msec_t *lease_ms)
+/*
+ * A replica that has been working since it read the beat answers with a later time, or its lease could be over before it arrives. The
+ * master's clock has surely advanced by nine tenths of what this node's has. An idle replica must not hide that beats are missing.
+ */
+static bool grant(struct repl_sync *s, bool has_worked, struct sync_grant *out)
+{
+    bool unfit = atomic_load(&s->repl->settings.no_failover) || store_data_is_damaged(node_store(s->repl->node)), is_current;
+
+    pthread_mutex_lock(&s->lock);
+    *out = (struct sync_grant){.beat = s->link.beat, .lease_ms = unfit ? 0 : atomic_load(&s->lease_ms)};
+    if (has_worked && s->link.beat != 0)
+        out->beat += (commit_gate_now_us() - s->link.beat_read_us) / 10 * 9;
+    is_current = s->view.promise <= s->link.term;
+    if (is_current)
+        record_lease(s, s->link.master, out->lease_ms);
+    pthread_mutex_unlock(&s->lock);
+    return is_current;
+}
+
+enum err repl_sync_grant(struct repl_wire *w, lsn_t durable, bool is_busy, struct sync_grant *out)
 {
     struct repl_sync *s = w->repl->sync;
-    bool unfit = atomic_load(&s->never_joins) || store_data_is_damaged(node_store(w->repl->node)), outdated;
+    bool has_worked = is_busy || s->link.beat != s->link.answered_beat || durable != s->link.answered_position;
 
-    *beat = s->link.answered_beat = s->link.beat;
+    s->link.answered_beat = s->link.beat;
     s->link.answered_position = durable;
-    *lease_ms = unfit ? 0 : atomic_load(&s->lease_ms);
-    pthread_mutex_lock(&s->lock);
-    outdated = s->view.promise > s->link.term;
-    if (!outdated)
-        record_lease(s, s->link.master, *lease_ms);
-    pthread_mutex_unlock(&s->lock);
-    return outdated ? fall_silent(w) : OK;
+    return grant(s, has_worked, out) ? OK : fall_silent(w);
+}
+
+bool repl_sync_renew(struct repl *r, struct sync_grant *out)
+{
+    return grant(r->sync, true, out);
 }
 
 /* Under `lock`. */

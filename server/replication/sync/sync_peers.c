@@ -5,6 +5,7 @@
  *     that answers them while its backlog grows.
  * (2) What an awaited replica has acknowledged stays valid when it reconnects, because its data never moves back (sync_peers_connect).
  *     Any other replica starts from nothing on each connection.
+ * (3) Only lateness on an open link leads to a backoff. A replica that restarts closes its link, and so keeps no client waiting.
  */
 #include "server/replication/sync/sync_peers.h"
 
@@ -49,8 +50,18 @@ static void tidy(struct sync_peers *all)
     all->count = kept;
 }
 
-static void leave_outside(struct sync_peer *p, int64_t now_us)
+static int64_t lag_us(const struct sync_peer *p, int64_t now_us)
 {
+    bool behind = p->target != UINT64_MAX && p->synced < p->target;
+
+    return now_us - (behind && p->target_us < p->beat_us ? p->target_us : p->beat_us);
+}
+
+static void leave_outside(struct sync_peers *all, struct sync_peer *p, int64_t now_us)
+{
+    if (p->was_late)
+        sync_backoff_note_drop(&all->backoff, &p->member, now_us, all->ticked.timeout_us);
+    p->was_late = false;
     p->stage = SYNC_OUTSIDE;
     p->drop_requested = false;
     p->lease_until_us = 0; /* it must answer again before it joins: a frozen replica may have the whole log and a lease */
@@ -63,6 +74,8 @@ void sync_peers_begin_term(struct sync_peers *all, lsn_t log_end)
 {
     all->term_start = log_end;
     all->count = 0;
+    all->reconnect_until_us = 0;
+    all->backoff = (struct sync_backoff){0};
 }
 
 static bool is_among(const struct sync_member *member, const struct sync_member *list, size_t count)
@@ -77,7 +90,7 @@ void sync_peers_set_waits(struct sync_peers *all, const struct sync_member *wait
 {
     for (size_t i = 0; i < all->count; i++)
         if (all->list[i].stage == SYNC_AWAITED && !is_among(&all->list[i].member, waits, count))
-            leave_outside(&all->list[i], now_us);
+            leave_outside(all, &all->list[i], now_us);
     tidy(all);
     for (size_t i = 0; i < count; i++) {
         struct sync_peer *p = by_member(all, &waits[i]);
@@ -130,8 +143,8 @@ void sync_peers_acknowledge(struct sync_peers *all, uint64_t link, const struct 
     lease_until_us = ack->beat_us + (ack->lease_ms < SYNC_LEASE_MAX_MS ? ack->lease_ms : SYNC_LEASE_MAX_MS) * 900; /* nine tenths */
     if (lease_until_us > p->lease_until_us)
         p->lease_until_us = lease_until_us;
-    if (ack->beat_us > p->beat_us)
-        p->beat_us = ack->beat_us;
+    if (ack->beat_us > p->asked_us) /* the beat may be old because the master was slow to send it, or to read the answer */
+        p->asked_us = p->beat_us = ack->beat_us > all->ticked.now_us ? ack->beat_us : all->ticked.now_us;
 }
 
 void sync_peers_bound(const struct sync_peers *all, lsn_t *position, int64_t *lease_until_us)
@@ -152,13 +165,6 @@ void sync_peers_bound(const struct sync_peers *all, lsn_t *position, int64_t *le
 
 /* ---- Time ---- */
 
-static int64_t lag_us(const struct sync_peer *p, int64_t now_us)
-{
-    bool behind = p->target != UINT64_MAX && p->synced < p->target;
-
-    return now_us - (behind && p->target_us < p->beat_us ? p->target_us : p->beat_us);
-}
-
 static size_t count_inside(const struct sync_peers *all)
 {
     size_t count = 0;
@@ -172,17 +178,35 @@ static size_t count_inside(const struct sync_peers *all)
 static bool may_join(const struct sync_peers *all, const struct sync_peer *p, const struct sync_moment *m)
 {
     return p->stage == SYNC_OUTSIDE && p->link != 0 && p->willing && m->now_us >= p->join_after_us && p->lease_until_us > m->now_us &&
-           m->now_us - p->target_us < m->timeout_us / 2 && count_inside(all) + 1 < SYNC_MEMBERS_MAX;
+           m->now_us - p->target_us < m->timeout_us / 2 && count_inside(all) + 1 < SYNC_MEMBERS_MAX &&
+           m->now_us >= sync_backoff_until_us(&all->backoff, &p->member);
+}
+
+void sync_peers_pardon(struct sync_peers *all, int64_t now_us)
+{
+    sync_backoff_end(&all->backoff, now_us);
+}
+
+static bool has_lost_link_to_member(const struct sync_peers *all)
+{
+    for (size_t i = 0; i < all->count; i++)
+        if (all->list[i].stage == SYNC_AWAITED && all->list[i].closed)
+            return true;
+    return false;
 }
 
 void sync_peers_tick(struct sync_peers *all, const struct sync_moment *m)
 {
+    all->ticked = *m;
+    if (has_lost_link_to_member(all) || sync_peers_stalled(all, m)) /* sync-min-copies may forbid the drop until another has joined */
+        sync_peers_pardon(all, m->now_us);
     for (size_t i = 0; i < all->count; i++) {
         struct sync_peer *p = &all->list[i];
         bool reached = p->target != UINT64_MAX && p->synced >= p->target;
 
+        p->was_late = p->stage != SYNC_OUTSIDE && p->link != 0 && p->willing && lag_us(p, m->now_us) > m->timeout_us;
         if (p->stage == SYNC_JOINING && lag_us(p, m->now_us) > m->timeout_us)
-            leave_outside(p, m->now_us);
+            leave_outside(all, p, m->now_us);
         if (reached && may_join(all, p, m)) {
             p->stage = SYNC_JOINING;
             p->join_position = UINT64_MAX;
@@ -206,12 +230,41 @@ static int64_t moved(int64_t time_us, int64_t gap_us, int64_t now_us)
     return time_us + gap_us < now_us ? time_us + gap_us : now_us;
 }
 
+static void excuse(struct sync_peer *p, int64_t gap_us, int64_t now_us)
+{
+    p->beat_us = moved(p->beat_us, gap_us, now_us);
+    p->target_us = moved(p->target_us, gap_us, now_us);
+}
+
 void sync_peers_excuse(struct sync_peers *all, int64_t gap_us, int64_t now_us)
 {
+    all->reconnect_until_us = now_us + SYNC_RECONNECT_US;
+    for (size_t i = 0; i < all->count; i++)
+        excuse(&all->list[i], gap_us, now_us);
+}
+
+bool sync_peers_overdue(const struct sync_peers *all, lsn_t *position)
+{
+    const struct sync_moment *m = &all->ticked;
+
+    *position = UINT64_MAX;
     for (size_t i = 0; i < all->count; i++) {
-        all->list[i].beat_us = moved(all->list[i].beat_us, gap_us, now_us);
-        all->list[i].target_us = moved(all->list[i].target_us, gap_us, now_us);
+        const struct sync_peer *p = &all->list[i];
+
+        if (p->stage != SYNC_OUTSIDE && !p->drop_requested && lag_us(p, m->now_us) > m->timeout_us / 4 && p->target < *position)
+            *position = p->target;
     }
+    return *position != UINT64_MAX;
+}
+
+bool sync_peers_note_busy(struct sync_peers *all, uint64_t link, int64_t busy_us, int64_t now_us)
+{
+    struct sync_peer *p = by_link(all, link);
+
+    if (p == NULL || p->stage == SYNC_OUTSIDE || !p->willing)
+        return false;
+    excuse(p, busy_us, now_us);
+    return true;
 }
 
 /* ---- Requests ---- */
@@ -220,7 +273,8 @@ bool sync_peers_request(struct sync_peers *all, const struct sync_moment *m, str
 {
     for (size_t i = 0; i < all->count; i++) {
         struct sync_peer *p = &all->list[i];
-        bool late = p->closed || lag_us(p, m->now_us) > m->timeout_us;
+        bool has_left = p->closed && (p->drop_requested || m->now_us >= all->reconnect_until_us);
+        bool late = has_left || lag_us(p, m->now_us) > m->timeout_us;
 
         if (p->stage == SYNC_JOINING && p->synced >= p->join_position) {
             p->stage = SYNC_READY;
@@ -241,7 +295,7 @@ void sync_peers_answered(struct sync_peers *all, const struct sync_event *reques
     struct sync_peer *p = by_member(all, &request->member);
 
     if (p != NULL && p->stage == SYNC_READY) /* had it been accepted, the view would have made it AWAITED */
-        leave_outside(p, now_us);
+        leave_outside(all, p, now_us);
     tidy(all);
 }
 

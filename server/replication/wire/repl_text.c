@@ -56,6 +56,23 @@ bool repl_text_fullresync(struct slice line, char replid[HISTORY_ID_BYTES + 1], 
 
 /* ---- Acknowledging ---- */
 
+/* Unknown and malformed fields are ignored. */
+static void ack_field_take(struct repl_ack *ack, struct slice name, struct slice value)
+{
+    uint64_t number;
+
+    if (!num_parse_u64(value, &number) || number > UINT32_MAX)
+        return;
+    if (slice_is(name, "health")) {
+        ack->condition.is_known = true;
+        ack->condition.health = (uint32_t)number;
+    } else if (slice_is(name, "busy")) {
+        ack->busy_ms = (uint32_t)number;
+    } else if (slice_is(name, "incomplete")) {
+        ack->condition.is_incomplete = number != 0;
+    }
+}
+
 bool repl_text_ack(const struct slice *argv, size_t argc, struct repl_ack *out)
 {
     *out = (struct repl_ack){0};
@@ -65,6 +82,8 @@ bool repl_text_ack(const struct slice *argv, size_t argc, struct repl_ack *out)
     if (argc < 9 || !slice_is(argv[5], "beat") || !num_parse_i64(argv[6], &out->beat) || out->beat < 0 || !slice_is(argv[7], "lease") ||
         !num_parse_i64(argv[8], &out->lease_ms) || out->lease_ms < 0)
         out->beat = out->lease_ms = 0;
+    for (size_t i = 5; i + 1 < argc; i += 2)
+        ack_field_take(out, argv[i], argv[i + 1]);
     return true;
 }
 
@@ -152,6 +171,7 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
         ancestor_add(&out->history, text, slice_str(last));
     }
     out->is_cairn = field(info, "repl_backlog_seconds", &text); /* no Redis says that */
+    out->is_replica = field(info, "role", &text) && slice_is(text, "slave");
     out->started_empty = field(info, "started_empty", &text) && slice_is(text, "1");
     out->has_lost_end = field(info, "log_end_lost_offset", &text) && offset_take(text, &out->lost_end);
     out->damaged = field(info, "copies_blocked_by_damage", &text) && slice_is(text, "1");

@@ -27,6 +27,7 @@ bool repl_text_fullresync(struct slice line, char replid[HISTORY_ID_BYTES + 1], 
 struct repl_peer_history {
     bool known;
     bool is_cairn;
+    bool is_replica;
     bool damaged;                       /* it gives no full sync */
     bool started_empty;                 /* a Cairn master whose process began without data */
     bool has_lost_end;                  /* its log has lost synced writes after lost_end */
@@ -43,11 +44,23 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out); /* fal
 /* The number of keys in all databases of INFO keyspace. A count that cannot be read is taken for a large one. */
 uint64_t repl_text_keys(struct slice info);
 
-/* "REPLCONF ACK <offset> [FACK <offset> [BEAT <n> LEASE <ms>]]" as words. False: it is something else, or no number. */
+/* A capability of a replica, and the message "REPLCONF cairn-log-end <offset>" that it then gets between frames. That is never logged. */
+#define REPL_LOG_END "cairn-log-end"
+
+/* What a replica says about itself. */
+struct repl_condition {
+    bool is_known;      /* Redis and older versions say nothing */
+    bool is_incomplete; /* it lacks a change */
+    uint32_t health;    /* enum health_cause */
+};
+
+/* "REPLCONF ACK <offset> [FACK <offset> [BEAT <n> LEASE <ms>] [<name> <n>]...]" as words. False: it is something else, or no number. */
 struct repl_ack {
     lsn_t acked, fsynced;
     bool has_fsynced;
     int64_t beat, lease_ms; /* 0 on an asynchronous link */
+    uint32_t busy_ms;       /* spent on a large change since the last such report */
+    struct repl_condition condition;
 };
 bool repl_text_ack(const struct slice *argv, size_t argc, struct repl_ack *out);
 

@@ -18,7 +18,10 @@ unit_test(commit_gate SOURCES test_commit_gate.c ../persistence/wal_fixture.c ..
 unit_test(copy_frame SOURCES test_copy_frame.c ${CMAKE_SOURCE_DIR}/server/replication/wire/full_sync_frame.c
     ${CMAKE_SOURCE_DIR}/server/replication/wire/full_sync_note.c USES engine_set)
 unit_test(copy_rules SOURCES test_copy_rules.c ${CMAKE_SOURCE_DIR}/server/replication/state/copy_rules.c USES base)
-unit_test(sync_peers SOURCES test_sync_peers.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_peers.c USES cluster)
+unit_test(sync_peers SOURCES test_sync_peers.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_peers.c
+          ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_backoff.c USES cluster)
+unit_test(replica_progress SOURCES test_replica_progress.c ${CMAKE_SOURCE_DIR}/server/replication/replica/apply_progress.c
+          ${CMAKE_SOURCE_DIR}/server/replication/replica/replica_lag.c USES base)
 unit_test(sync_pair SOURCES test_sync_pair.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_pair.c USES cluster)
 unit_test(tls_pipe SOURCES test_tls_pipe.c USES server_whole)
 unit_test(sentinel SOURCES test_sentinel.c USES server_sentinel)

@@ -240,6 +240,133 @@ START_TEST(table__keeps_room_for_the_members_however_many_replicas_connect)
 }
 END_TEST
 
+START_TEST(member__is_not_blamed_for_beats_that_a_stuttering_master_sends_late)
+{
+    begin_with_member();
+    for (int i = 0; i < 100; i++) {
+        sync_peers_excuse(&all, 1400 * MS, now.now_us + 1500 * MS);
+        ck_assert_int_eq(tick(1500 * MS), NO_REQUEST);
+        sync_peers_acknowledge(&all, LINK, &(struct sync_ack){100, now.now_us - 3000 * MS, 1000});
+    }
+}
+END_TEST
+
+START_TEST(member__is_dropped_if_its_answers_take_longer_than_the_timeout)
+{
+    int request = NO_REQUEST;
+
+    begin_with_member();
+    for (int i = 0; i < 12 && request == NO_REQUEST; i++) {
+        request = tick(100 * MS);
+        sync_peers_acknowledge(&all, LINK, &(struct sync_ack){100, now.now_us - 2 * TIMEOUT_US, 1000});
+    }
+    ck_assert_int_eq(request, SYNC_EVENT_DROP);
+}
+END_TEST
+
+START_TEST(member__that_gave_up_on_a_frozen_master_gets_time_to_reconnect)
+{
+    begin_with_member();
+    sync_peers_disconnect(&all, LINK);
+    sync_peers_excuse(&all, 90 * TIMEOUT_US, now.now_us + 90 * TIMEOUT_US);
+    ck_assert_int_eq(tick(90 * TIMEOUT_US), NO_REQUEST);
+    ck_assert_int_eq(tick(SYNC_RECONNECT_US), SYNC_EVENT_DROP);
+}
+END_TEST
+
+START_TEST(member__is_overdue_from_a_quarter_of_the_timeout_until_its_drop)
+{
+    lsn_t awaited;
+
+    begin_with_member();
+    (void)tick(TIMEOUT_US / 4);
+    ck_assert(!sync_peers_overdue(&all, &awaited));
+    now.log_end = 200;
+    (void)tick(1);
+    ck_assert(sync_peers_overdue(&all, &awaited));
+    ck_assert_uint_eq(awaited, 100);
+    ck_assert_int_eq(tick(TIMEOUT_US), SYNC_EVENT_DROP);
+    ck_assert(!sync_peers_overdue(&all, &awaited));
+}
+END_TEST
+
+START_TEST(member__stays_while_it_is_busy_and_cannot_save_up_that_time)
+{
+    begin_with_member();
+    acknowledge(50);
+    for (int i = 0; i < 100; i++) {
+        ck_assert_int_eq(tick(500 * MS), NO_REQUEST);
+        ck_assert(sync_peers_note_busy(&all, LINK, 900 * MS, now.now_us));
+    }
+    ck_assert_uint_eq(position(), 50);
+    ck_assert_int_eq(tick(TIMEOUT_US + 1), SYNC_EVENT_DROP);
+}
+END_TEST
+
+static void drop_for_silence(void)
+{
+    acknowledge(100);
+    ck_assert_int_eq(tick(TIMEOUT_US + 1), SYNC_EVENT_DROP);
+    sync_peers_set_waits(&all, NULL, 0, now.now_us);
+}
+
+/* Returns the number of whole timeouts that it took. */
+static int64_t rejoin(void)
+{
+    const int64_t began_us = now.now_us;
+
+    do
+        acknowledge(100);
+    while (tick(100 * MS) != SYNC_EVENT_READY);
+    sync_peers_set_waits(&all, &replica, 1, now.now_us);
+    return (now.now_us - began_us) / TIMEOUT_US;
+}
+
+static void flap(void)
+{
+    static const int64_t timeouts[] = {0, 4, 8, 16, 32, 64, 64};
+
+    begin_with_member();
+    for (size_t i = 0; i < sizeof timeouts / sizeof *timeouts; i++) {
+        drop_for_silence();
+        sync_peers_disconnect(&all, LINK);
+        (void)sync_peers_connect(&all, &replica, LINK, now.now_us);
+        ck_assert_int_eq(rejoin(), timeouts[i]);
+    }
+}
+
+START_TEST(backoff__doubles_with_each_drop_and_is_forgotten_after_a_quiet_time)
+{
+    flap();
+    now.now_us += (int64_t)SYNC_BACKOFF_TIMEOUTS_MAX * TIMEOUT_US;
+    flap();
+}
+END_TEST
+
+START_TEST(backoff__does_not_follow_a_restart)
+{
+    flap();
+    for (int i = 0; i < 5; i++) {
+        sync_peers_disconnect(&all, LINK);
+        ck_assert_int_eq(tick(2 * TIMEOUT_US), SYNC_EVENT_DROP);
+        sync_peers_set_waits(&all, NULL, 0, now.now_us);
+        (void)sync_peers_connect(&all, &replica, LINK, now.now_us);
+        ck_assert_int_eq(rejoin(), 0);
+    }
+}
+END_TEST
+
+START_TEST(backoff__ends_when_another_member_is_silent_and_cannot_be_dropped)
+{
+    const struct sync_member other = {"cccccccccccccccccccccccccccccccccccccccc", 3};
+
+    flap();
+    drop_for_silence();
+    sync_peers_set_waits(&all, &other, 1, now.now_us);
+    ck_assert_int_eq(rejoin(), 1);
+}
+END_TEST
+
 int main(void)
 {
     TCase *c = tcase_create("all");
@@ -259,5 +386,13 @@ int main(void)
     tcase_add_test(c, replica__starts_from_nothing_on_a_new_link);
     tcase_add_test(c, replica__that_grants_no_lease_is_never_awaited);
     tcase_add_test(c, table__keeps_room_for_the_members_however_many_replicas_connect);
+    tcase_add_test(c, member__is_not_blamed_for_beats_that_a_stuttering_master_sends_late);
+    tcase_add_test(c, member__is_dropped_if_its_answers_take_longer_than_the_timeout);
+    tcase_add_test(c, member__that_gave_up_on_a_frozen_master_gets_time_to_reconnect);
+    tcase_add_test(c, member__is_overdue_from_a_quarter_of_the_timeout_until_its_drop);
+    tcase_add_test(c, member__stays_while_it_is_busy_and_cannot_save_up_that_time);
+    tcase_add_test(c, backoff__doubles_with_each_drop_and_is_forgotten_after_a_quiet_time);
+    tcase_add_test(c, backoff__does_not_follow_a_restart);
+    tcase_add_test(c, backoff__ends_when_another_member_is_silent_and_cannot_be_dropped);
     return suite_run("sync_peers", c);
 }

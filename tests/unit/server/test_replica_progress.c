@@ -1,0 +1,119 @@
+/*
+ * test_replica_progress.c - when a replica counts as busy with a large change, and when it has caught up with its master.
+ */
+#include "server/replication/replica/apply_progress.h"
+#include "server/replication/replica/replica_lag.h"
+#include "tests/unit/suite.h"
+
+enum { SAMPLE_MS = 50, HOUR_MS = 3600000 };
+
+static const struct apply_sample kinds_of_work[] = {{.cpu_us = 10000}, {.commands = 20}, {.received_bytes = 15000}};
+static const struct apply_sample polling = {.cpu_us = 1500};
+
+/* Lets time pass, with this much activity in each sample. Returns how much of it was busy. */
+static msec_t run(struct apply_progress *p, msec_t duration_ms, struct apply_sample each)
+{
+    msec_t busy_ms = 0;
+
+    for (; duration_ms > 0; duration_ms -= SAMPLE_MS)
+        busy_ms += apply_progress_take(p, &(struct apply_sample){.now_ms = p->last.now_ms + SAMPLE_MS,
+                                                                 .log_end = p->last.log_end + each.log_end,
+                                                                 .is_idle = each.is_idle,
+                                                                 .received_bytes = p->last.received_bytes + each.received_bytes,
+                                                                 .commands = p->last.commands + each.commands,
+                                                                 .cpu_us = p->last.cpu_us + each.cpu_us});
+    return busy_ms;
+}
+
+START_TEST(progress__on_one_change_counts_for_any_time_but_a_hang_after_it_does_not)
+{
+    struct apply_progress p = {0};
+
+    ck_assert_int_eq(run(&p, HOUR_MS, kinds_of_work[_i]), HOUR_MS);
+    ck_assert_int_eq(run(&p, HOUR_MS, polling), APPLY_CREDIT_MAX_MS);
+}
+END_TEST
+
+START_TEST(progress__excuses_a_wait_of_twice_the_work)
+{
+    struct apply_progress p = {0};
+
+    ck_assert_int_eq(run(&p, 5000, polling), 0);
+    (void)run(&p, 500, kinds_of_work[_i]);
+    ck_assert_int_eq(run(&p, 5000, polling), 1000);
+}
+END_TEST
+
+START_TEST(progress__allows_for_the_sync_of_a_large_value_that_arrived_quickly)
+{
+    struct apply_progress p = {0};
+
+    (void)run(&p, SAMPLE_MS, (struct apply_sample){.received_bytes = 100000000});
+    ck_assert_int_eq(run(&p, 5000, polling), 5000);
+}
+END_TEST
+
+START_TEST(progress__is_neither_a_backlog_of_small_changes_nor_a_trickle)
+{
+    struct apply_progress p = {0};
+
+    ck_assert_int_eq(run(&p, 5000, (struct apply_sample){.log_end = 1000000, .received_bytes = 1000000, .cpu_us = 50000}), 0);
+    ck_assert_int_eq(run(&p, 5000, (struct apply_sample){.received_bytes = 1000, .commands = 1}), 0);
+}
+END_TEST
+
+START_TEST(progress__keeps_no_credit_for_a_later_change)
+{
+    struct apply_progress p = {0};
+
+    (void)run(&p, 5000, kinds_of_work[0]);
+    (void)run(&p, SAMPLE_MS, (struct apply_sample){.is_idle = true});
+    ck_assert_int_eq(run(&p, 5000, polling), 0);
+}
+END_TEST
+
+/* For a minute the master writes a byte in each millisecond, and the replica is that far behind. */
+static bool follow(struct replica_lag *lag, msec_t behind_ms)
+{
+    for (int i = 0; i < 600; i++) {
+        lag->master_end += 100;
+        (void)replica_lag_update(lag, lag->master_end - (lsn_t)behind_ms, (msec_t)lag->master_end);
+    }
+    return lag->has_caught_up;
+}
+
+START_TEST(lag__under_load_is_judged_by_time_and_does_not_flicker)
+{
+    struct replica_lag lag = {.master_end = 100000};
+
+    ck_assert(!follow(&lag, 3000));
+    ck_assert(follow(&lag, 1000));
+    ck_assert(follow(&lag, 3000));
+    ck_assert(!follow(&lag, 5000));
+}
+END_TEST
+
+START_TEST(lag__ends_with_the_last_byte_however_long_that_took)
+{
+    struct replica_lag lag = {.master_end = 1000};
+
+    ck_assert(!replica_lag_update(&lag, 0, 0));
+    ck_assert(!replica_lag_update(&lag, 999, 1));
+    ck_assert(replica_lag_update(&lag, 1000, HOUR_MS));
+}
+END_TEST
+
+int main(void)
+{
+    const int kinds = sizeof kinds_of_work / sizeof *kinds_of_work;
+    TCase *c = tcase_create("all");
+
+    tcase_add_loop_test(c, progress__on_one_change_counts_for_any_time_but_a_hang_after_it_does_not, 0, kinds);
+    tcase_add_loop_test(c, progress__excuses_a_wait_of_twice_the_work, 0, kinds);
+    tcase_add_test(c, progress__allows_for_the_sync_of_a_large_value_that_arrived_quickly);
+    tcase_add_test(c, progress__is_neither_a_backlog_of_small_changes_nor_a_trickle);
+    tcase_add_test(c, progress__keeps_no_credit_for_a_later_change);
+    tcase_add_test(c, lag__under_load_is_judged_by_time_and_does_not_flicker);
+    tcase_add_test(c, lag__ends_with_the_last_byte_however_long_that_took);
+    return suite_run("replica_progress", c);
+}
