@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Protocol
 
 from harness.resp import Connection, ConnectionLost, plain
 from harness.server import Server, wait_until
@@ -18,29 +18,44 @@ from history.records import Action, Operation, Outcome, Source, now
 
 WRITES_PER_KEY = 30         # then the next key is used, so that reads stay short and many keys have a final read
 PAUSE_SECONDS = 0.05        # the mean time between two operations of a client
-REDIRECTED_SECONDS = 1.0    # how long a client leaves a slot alone after MOVED
+REDIRECTED_SECONDS = 1.0    # how long a client leaves a slot alone after MOVED or READONLY
 REFUSALS = ("MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "MASTERDOWN", "READONLY")
 APPEND_SCRIPT = "return redis.call('RPUSH', KEYS[1], ARGV[1])"
 
 Command = tuple[Any, ...]
 
 
+class Endpoint(Protocol):
+    @property
+    def address(self) -> str: ...
+
+    def dial(self, **options: Any) -> Connection: ...
+
+
 class Workload:
     """The clients of all nodes, the keys that they share, and their history. Each hash tag has one current list and register."""
 
-    def __init__(self, nodes: Sequence[Server], tags: list[str], seed: int) -> None:
-        self.nodes, self.tags = nodes, tags
+    def __init__(self, nodes: Sequence[Endpoint], tags: list[str], seed: int, pause_seconds: float = PAUSE_SECONDS,
+                 kinds: Sequence[type["Client"]] = ()) -> None:
+        self.nodes, self.tags, self.pause_seconds = nodes, tags, pause_seconds
         self.history: list[Operation] = []
         self.problems: list[str] = []
         self.acknowledged: collections.Counter[tuple[str, str]] = collections.Counter()       # by node and tag
         self.stopping = False
+        self.met_full_disk = False
         self.hurried_until = 0.0
+        self.hurried = threading.Condition()
+        self.newest_write = dict.fromkeys(tags, 0.0)        # when the newest acknowledged write was sent
         self.lock = threading.Lock()
         self.writes: collections.Counter[tuple[str, str]] = collections.Counter()             # by tag and type
         self.deleted: set[str] = set()
         self.values = itertools.count(1)
-        rng = random.Random(seed)
-        self.clients = [kind(self, node, rng.random()) for node in nodes for kind in (Writer, Writer, Reader, ReplicaReader)]
+        self.rng = random.Random(seed)
+        self.clients: list[Client] = []
+        self.add_clients(nodes, kinds or (Writer, Writer, Reader, ReplicaReader))
+
+    def add_clients(self, nodes: Sequence[Endpoint], kinds: Sequence[type["Client"]]) -> None:
+        self.clients += [kind(self, node, self.rng.random()) for node in nodes for kind in kinds]
 
     def __enter__(self) -> "Workload":
         for client in self.clients:
@@ -64,6 +79,8 @@ class Workload:
     def hurry(self) -> None:
         """Clients stop pausing for a moment, so that a fault that follows meets operations in flight."""
         self.hurried_until = now() + 2 * PAUSE_SECONDS
+        with self.hurried:
+            self.hurried.notify_all()
         time.sleep(PAUSE_SECONDS)
 
     def count(self, tag: str | None = None, node: Server | None = None) -> int:
@@ -72,8 +89,8 @@ class Workload:
             return sum(n for (address, t), n in self.acknowledged.items() if tag in (None, t) and (node is None or node.address == address))
 
     def wait_for_writes(self) -> None:
-        before = {tag: self.count(tag) for tag in self.tags}
-        wait_until(lambda: all(self.count(tag) > n for tag, n in before.items()), 60, "every slot accepts writes")
+        began = now()
+        wait_until(lambda: min(self.newest_write.values()) > began, 60, "every slot accepts writes")
 
     def read_finally(self) -> None:
         """Adds the final read of every key to the history. The clients must have stopped."""
@@ -97,7 +114,7 @@ class Client(threading.Thread):
     source = Source.MASTER
     timeout = 10.0
 
-    def __init__(self, workload: Workload, node: Server, seed: float) -> None:
+    def __init__(self, workload: Workload, node: Endpoint, seed: float) -> None:
         super().__init__(daemon=True)
         self.workload, self.node, self.rng = workload, node, random.Random(seed)
         self.connection: Connection | None = None
@@ -112,11 +129,12 @@ class Client(threading.Thread):
                 moment = now()
                 tags = [tag for tag in self.workload.tags if self.redirected.get(tag, 0) < moment]
                 if not tags or not self.connect():
-                    time.sleep(2 * PAUSE_SECONDS)
+                    time.sleep(2 * self.workload.pause_seconds)
                     continue
                 self.step(self.rng.choice(tags))
                 if now() > self.workload.hurried_until:
-                    time.sleep(self.rng.uniform(0, 2 * PAUSE_SECONDS))
+                    with self.workload.hurried:
+                        self.workload.hurried.wait(self.rng.uniform(0, 2 * self.workload.pause_seconds))
         except Exception as e:
             self.workload.problems.append(f"a client of {self.node.address} failed: {e!r}")
         finally:
@@ -137,8 +155,8 @@ class Client(threading.Thread):
             self.connection.close()
             self.connection = None
 
-    def perform(self, operation: Operation, commands: list[Command]) -> Any:
-        """Sends the commands, completes the operation's times and outcome, and returns the last reply."""
+    def exchange(self, operation: Operation, commands: list[Command]) -> list[Any]:
+        """Sends the commands, completes the operation's times and outcome, and returns the replies if it has succeeded."""
         assert self.connection
         operation.node, operation.source, operation.start = self.node.address, self.source, now()
         try:
@@ -151,20 +169,30 @@ class Client(threading.Thread):
         except (OSError, ConnectionLost):
             self.close()
             operation.end, operation.outcome = now(), Outcome.UNKNOWN
-            return None
+            return []
         operation.end = now()
         if error := _first_error(replies):
             operation.outcome = Outcome.REFUSED
-            if error.startswith("MOVED"):
+            if error.startswith(("MOVED", "READONLY")):
                 self.redirected[_tag_of(operation.key)] = operation.end + self.rng.uniform(0.5, 1) * REDIRECTED_SECONDS
+            elif error.startswith("MISCONF"):
+                self.workload.met_full_disk = True
             elif not error.startswith(REFUSALS):
                 self.workload.problems.append(f"{operation} was answered with {error}")
-            return None
-        return plain(replies[-1])
+            return []
+        return list(replies)
+
+    def perform(self, operation: Operation, commands: list[Command]) -> Any:
+        """The same, but returns only the value of the last reply."""
+        replies = self.exchange(operation, commands)
+        return plain(replies[-1]) if replies else None
+
+    def perform_read(self, operation: Operation, command: Command) -> Any:
+        return self.perform(operation, [command])
 
     def read(self, action: Action, key: str) -> bool:
         operation = Operation(action, key, 0, 0)
-        reply = self.perform(operation, [("LRANGE", key, 0, -1) if action is Action.RANGE else ("GET", key)])
+        reply = self.perform_read(operation, ("LRANGE", key, 0, -1) if action is Action.RANGE else ("GET", key))
         if operation.outcome is not Outcome.OK:
             return False
         if action is Action.RANGE:
@@ -204,9 +232,11 @@ class Writer(Client):
         if operation.outcome is Outcome.OK:
             if operation.action is Action.APPEND:
                 operation.length = reply[0] if isinstance(reply, list) else reply
-            with self.workload.lock:
-                self.workload.writes[_tag_of(operation.key), kind] += 1
-                self.workload.acknowledged[operation.node, _tag_of(operation.key)] += 1
+            workload, tag = self.workload, _tag_of(operation.key)
+            with workload.lock:
+                workload.writes[tag, kind] += 1
+                workload.acknowledged[operation.node, tag] += 1
+                workload.newest_write[tag] = max(workload.newest_write[tag], operation.start)
 
 
 class Reader(Client):

@@ -6,20 +6,18 @@ can overlap. Wipes and slot moves start from a settled cluster, because they mus
 import collections
 import contextlib
 import itertools
-import os
 import random
-import re
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import ContextManager
 
 from harness.server import wait_until
+from harness.sick_disk import HANG
 from history.stage import NODE_TIMEOUT, POWER_CUT_STATUS, Node, Stage
 
 Fault = Callable[[Node], ContextManager[None]]
 Round = Callable[[], None]
-OWN_RECORD = re.compile(r"\*\d+/\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # in nodes.conf; the group is the members (cluster/model/syncset.h)
 
 
 class Faults:
@@ -27,14 +25,17 @@ class Faults:
         self.stage, self.tags, self.rng, self.hurry = stage, tags, rng, hurry
         self.counts: collections.Counter[str] = collections.Counter()
         self.slots_moved = 0
+        self.outlasted = 0      # faults during which every slot was seen to accept writes again
         self.simple: list[Fault] = [self.kill, self.shutdown, self.pause, self.power_cut, self.wide_power_cut, self.isolation,
                                     self.partition, self.mute, self.deaf, self.cut_shard, self.cut_replication, self.one_way_bus,
-                                    self.planned_failover]
+                                    self.planned_failover, self.slow_disk, self.hung_disk, self.full_disk]
 
-    def rounds(self) -> Iterator[Round]:
+    def special_rounds(self) -> list[Round]:
+        return [self.wipe_data, self.wipe_folder, self.exchange_addresses, self.migrate_slot, self.migrate_slot, self.reshard]
+
+    def rounds(self, more: list[Round]) -> Iterator[Round]:
         """Every kind of round comes once, in random order, before any is repeated."""
-        kinds: list[Round] = [self.wipe_data, self.wipe_folder, self.exchange_addresses, self.migrate_slot, self.migrate_slot, self.reshard]
-        kinds += [self.alone(fault) for fault in self.simple] + [self.overlap] * 5
+        kinds = self.special_rounds() + more + [self.alone(fault) for fault in self.simple] + [self.overlap] * 5
         while True:
             yield from self.rng.sample(kinds, len(kinds))
 
@@ -118,6 +119,7 @@ class Faults:
     def shutdown(self, node: Node) -> ContextManager[None]:
         if node.running:
             node.resume()
+            node.disk.heal()
             node.stop()
         return self.down([node])
 
@@ -151,6 +153,31 @@ class Faults:
             self.stage.note(f"CLUSTER FAILOVER {''.join(option)} on {replica.host}: {replica.ask('CLUSTER', 'FAILOVER', *option)}")
         yield
 
+    # ---- Disks. A node's disk also heals when the node is stopped or started ----
+
+    @contextlib.contextmanager
+    def slow_disk(self, node: Node) -> Iterator[None]:
+        sync, write = self.rng.choice([(100, 0), (700, 0), (1500, 0), (50, 50), (0, 300), (0, 1500)])
+        self.stage.note(f"syncs take {sync} ms, and writes {write} ms")
+        node.disk.set(sync=sync, write=write)
+        yield
+        node.disk.heal()
+
+    @contextlib.contextmanager
+    def hung_disk(self, node: Node) -> Iterator[None]:
+        """Only its syncs hang, or everything does; in the whole folder, or only in the log."""
+        others, below = self.rng.choice([0, HANG]), self.rng.choice(["", "", "log"])
+        self.stage.note(f"{'all calls' if others else 'syncs'} hang in /{below}")
+        node.disk.set(sync=HANG, write=others, read=others, metadata=others, below=below)
+        yield
+        node.disk.heal()
+
+    @contextlib.contextmanager
+    def full_disk(self, node: Node) -> Iterator[None]:
+        node.disk.fill()
+        yield
+        node.disk.heal()
+
     # ---- The network ----
 
     def between(self, side: list[Node], rest: list[Node]) -> ContextManager[None]:
@@ -160,7 +187,7 @@ class Faults:
         return self.between([node], self.others(node))
 
     def partition(self, node: Node) -> ContextManager[None]:
-        side = [node, *self.rng.sample(self.others(node), self.rng.choice([1, 2]))]
+        side = [node, *self.rng.sample(self.others(node), self.rng.choice([1, min(2, len(self.stage.nodes) - 2)]))]
         self.stage.note("one side is " + " ".join(n.host for n in side))
         return self.between(side, [n for n in self.stage.nodes if n not in side])
 
@@ -228,10 +255,9 @@ class Faults:
 
     def kill_and_wipe(self, node: Node, name: str, keep: tuple[str, ...] = ()) -> bool:
         """On a busy machine the node may have dropped its partner since the cluster settled. Then it is only killed."""
-        node_id = self.stage.id_of(node)
         self.hurry()
         node.kill()
-        safe = not (self.stage.synchronous and _is_only_member(node, node_id))
+        safe = not (self.stage.synchronous and node.is_only_member())
         self.note(name if safe else "kill", node.host)
         if safe:
             node.wipe(keep)
@@ -299,12 +325,3 @@ class Faults:
         self.end_move(slot, target)
         for master, _ in self.stage.shards:
             master.ask("CLUSTER", "SETSLOT", slot, "STABLE")
-
-
-def _is_only_member(node: Node, node_id: str) -> bool:
-    """Whether a stopped node has saved a record that has no other member. A master saves a record before it proposes it."""
-    with open(os.path.join(node.folder, "nodes.conf")) as f:
-        record = OWN_RECORD.search(f.read())
-    if record is None:
-        raise AssertionError(f"the nodes.conf of {node.address} has no record of its shard")
-    return [member.split(".")[0] for member in record[1].split("+")] == [node_id]

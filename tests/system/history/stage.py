@@ -5,6 +5,7 @@ Everything that a failure needs for its diagnosis is in one folder: each node's 
 import contextlib
 import os
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -17,10 +18,12 @@ from harness.netns import Namespace, Network, NetworkServer
 from harness.powercut import shim
 from harness.resp import ConnectionLost
 from harness.server import forget_folder, temporary_folder, wait_until
+from harness.sick_disk import SickDisk
 from history.records import clock, now
 
 NODE_TIMEOUT = 1.0
 POWER_CUT_STATUS = 99
+OWN_RECORD = re.compile(r"\*\d+/\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # in nodes.conf; the group is the members (cluster/model/syncset.h)
 OPTIONS = {"cluster_node_timeout": int(NODE_TIMEOUT * 1000), "cluster_replica_validity_factor": 0, "cluster_require_full_coverage": "no",
            "cluster_allow_replica_migration": "no", "repl_diskless_sync_delay": 0, "repl_timeout": 4, "repl_ping_replica_period": 1}
 SYNC_OPTIONS = {"sync_replication": "yes", "sync_replica_timeout": 500}
@@ -34,6 +37,8 @@ class Node(NetworkServer):
         super().__init__(namespace, host, folder=folder, **options)
         self.rng, self.boots, self.fifo = rng, 1, folder + ".power"
         os.mkfifo(self.fifo)
+        self.disk = SickDisk(self)
+        self.preload = f"{self.env.pop('LD_PRELOAD')} {shim()}"     # for the server only, not for the programs that start it
 
     @property
     def log_path(self) -> str:
@@ -47,11 +52,12 @@ class Node(NetworkServer):
         words = super().command_line()
         keep = self.rng.choice([0, self.rng.randrange(1, 1 << 32)])
         program = words.index(self.binary)
-        return [*words[:program], "env", f"LD_PRELOAD={shim()}", f"POWERCUT_DIR={self.folder}", f"POWERCUT_FIFO={self.fifo}",
+        return [*words[:program], "env", f"LD_PRELOAD={self.preload}", f"POWERCUT_DIR={self.folder}", f"POWERCUT_FIFO={self.fifo}",
                 f"POWERCUT_KEEP={keep}", f"POWERCUT_BOOT={uuid.UUID(int=self.boots)}", *words[program:]]
 
     def spawn(self) -> None:
         shutil.rmtree(os.path.join(self.folder, ".powercut"), ignore_errors=True)
+        self.disk.heal()
         super().spawn()
 
     def cut_power(self) -> None:
@@ -60,6 +66,7 @@ class Node(NetworkServer):
         descriptor = os.open(self.fifo, os.O_WRONLY | os.O_NONBLOCK)
         os.write(descriptor, b"!")
         os.close(descriptor)
+        self.disk.heal()
         self.boots += 1
 
     def wipe(self, keep: tuple[str, ...] = ()) -> None:
@@ -83,6 +90,25 @@ class Node(NetworkServer):
                 return connection.command(*words)
         except (OSError, ConnectionLost) as e:
             return "-", repr(e).encode()
+
+    def is_master(self) -> bool:
+        return b"role:master" in self.ask("INFO", "replication")[1]
+
+    def is_only_member(self) -> bool:
+        """Whether the node has saved a record that has no other member. A master saves a record before it proposes it."""
+        with open(os.path.join(self.folder, "nodes.conf")) as f:
+            text = f.read()
+        record = OWN_RECORD.search(text)
+        if record is None and self.address in (self.options.get("group_witnesses") or "").split():
+            return False
+        if record is None:
+            raise AssertionError(f"the nodes.conf of {self.address} has no record of its shard")
+        return [member.split(".")[0] for member in record[1].split("+")] == re.findall(r"^(\w{40}) \S+ myself", text, re.MULTILINE)
+
+    def set_zone(self, name: str) -> None:
+        with self.connect() as connection:
+            connection.must("CONFIG", "SET", "availability-zone", name)
+            connection.must("CONFIG", "REWRITE")
 
     def check_alive(self) -> None:
         if self.process.poll() not in (None, 0, -signal.SIGKILL, POWER_CUT_STATUS):
@@ -125,8 +151,7 @@ class Stage(Cluster):
         for node in self.nodes:
             if failure and node.running:
                 node.resume()
-                self.note(f"at the end, {node.address}:\n" + "\n".join(
-                    node.ask(*words)[1].decode() for words in (("CLUSTER", "NODES"), ("INFO", "replication"))))
+                self.note(f"at the end, {node.address}:\n{self.describe(node)}")
         for node in self.nodes:
             node.kill()
         if failure:
@@ -134,6 +159,9 @@ class Stage(Cluster):
             print(f"      the logs, the journal and the history are in {self.folder}-failed")
         self.network.nodes = []
         forget_folder(self.folder)
+
+    def describe(self, node: Node) -> str:
+        return "\n".join(node.ask(*words)[1].decode() for words in (("CLUSTER", "NODES"), ("INFO", "replication", "health", "cluster")))
 
     def note(self, text: str) -> None:
         with open(os.path.join(self.folder, "journal"), "a") as f:
@@ -156,12 +184,14 @@ class Stage(Cluster):
             node.check_alive()
             try:
                 with node.connect() as connection:
-                    replication, state, table = connection.pipeline([("INFO", "replication"), ("CLUSTER", "INFO"), ("CLUSTER", "NODES")])
+                    info, state, table = connection.pipeline([("INFO", "replication", "health"), ("CLUSTER", "INFO"), ("CLUSTER", "NODES")])
             except (OSError, ConnectionLost) as e:
                 return f"{node.address}: {e!r}"
             if fields(state[1]).get("cluster_state") != "ok":
                 return f"the cluster is down for {node.address}"
-            infos[node], tables[node] = fields(replication[1]), _shared_view(table[1].decode())
+            infos[node], tables[node] = fields(info[1]), _shared_view(table[1].decode())
+            if infos[node]["health_status"] != "ok":
+                return f"the health of {node.address} is {infos[node]['health_status']}"
         shards = [(master, replica) for master in self.nodes for replica in self.nodes
                   if infos[master]["role"] == "master" and infos[replica].get("master_host") == master.host]
         if len({master for master, _ in shards}) != 3:

@@ -6,7 +6,7 @@ import contextlib
 import itertools
 import os
 import random
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 
 from harness.netns import Network
 from harness.replicas import offset
@@ -15,39 +15,22 @@ from harness.seed import seed_of
 from harness.server import wait_until
 from harness.shards import role
 from history import checker, records
-from history.clients import Workload
-from history.faults import Faults, Round
+from history.clients import PAUSE_SECONDS, Workload
+from history.faults import Faults
+from history.lasting import LastingFaults
+from history.run import THROTTLED_SECONDS, anomalies_of, long_runs, no_anomalies, play, saved_on_failure
 from history.stage import Stage
 
-ROUNDS_PER_CLUSTER = 24
+SYNCHRONOUS = os.environ.get("CAIRN_SYNC") != "no"
 
 
 @contextlib.contextmanager
-def cluster(seed: int, synchronous: bool, **options: object) -> Iterator[tuple[Faults, Workload]]:
+def cluster(seed: int, synchronous: bool, pause_seconds: float = PAUSE_SECONDS, **options: object) -> Iterator[tuple[Faults, Workload]]:
     rng = random.Random(seed)
     with Network(6) as network, Stage(network, rng, synchronous, **options) as stage:
-        workload = Workload(stage.nodes, stage.spread_tags(2), seed)
-        try:
+        workload = Workload(stage.nodes, stage.spread_tags(2), seed, pause_seconds)
+        with saved_on_failure(workload, stage.folder):
             yield Faults(stage, workload.tags, rng, workload.hurry), workload
-        except BaseException:
-            records.save(list(workload.history), os.path.join(stage.folder, "history"))
-            raise
-
-
-def anomalies_of(faults: Faults, workload: Workload) -> list[checker.Anomaly]:
-    workload.read_finally()
-    found = checker.check(workload.history)
-    unknown = sum(o.outcome is records.Outcome.UNKNOWN for o in workload.history)
-    reads = sum(o.action in (records.Action.RANGE, records.Action.GET) for o in workload.history)
-    print(f"      {faults.counts.total()} faults, {faults.stage.failovers} failovers, {faults.slots_moved} slots moved, "
-          f"{workload.count()} acknowledged writes, {unknown} with unknown outcome, {reads} reads, {len(found)} anomalies")
-    return found
-
-
-def no_anomalies(faults: Faults, workload: Workload) -> None:
-    found = anomalies_of(faults, workload)
-    true(not found, checker.summary(found))
-    equal(workload.problems, [], "unexpected replies")
 
 
 def master_dies_while_its_replica_is_cut_off(faults: Faults, workload: Workload) -> None:
@@ -122,26 +105,26 @@ def _() -> None:
             equal(missing_appends(stage, appends), set())
 
 
-def play(seed: int, rounds: Callable[[Faults], Iterable[Round]]) -> None:
-    with cluster(seed, synchronous=os.environ.get("CAIRN_SYNC") != "no") as (faults, workload):
-        with workload:
-            workload.wait_for_writes()
-            faults.run(rounds(faults), workload.wait_for_writes)
-        print("      " + ", ".join(f"{name} {count}" for name, count in sorted(faults.counts.items())))
-        no_anomalies(faults, workload)
-
-
 @test("with synchronous replication a kill, a pause, a partition, a power cut, a wiped disk and a slot move cause no anomaly", seconds=300)
 def _() -> None:
-    play(seed_of(1), lambda f: [*map(f.alone, [f.kill, f.pause, f.partition, f.wide_power_cut]), f.wipe_data, f.migrate_slot])
+    with cluster(seed_of(1), SYNCHRONOUS) as (f, workload):
+        play(f, workload, [*map(f.alone, [f.kill, f.pause, f.partition, f.wide_power_cut]), f.wipe_data, f.migrate_slot])
+
+
+@test("a cluster serves again by itself, without anomalies, during sick disks, a crash loop, blocked ports and lost zones", seconds=600)
+def _() -> None:
+    with cluster(seed_of(1), True, THROTTLED_SECONDS, sync_replica_timeout=3000) as (faults, workload):
+        lasting = LastingFaults(faults, workload)
+        play(faults, workload, [*lasting.of_masters(), lasting.one_zone_after_another])
 
 
 def add_long_test(number: int, rounds: int) -> None:
-    @test(f"long run, cluster {number:03}: {rounds} rounds of random faults cause no anomaly", seconds=600)
+    @test(f"long run, cluster {number:03}: {rounds} rounds of random faults cause no anomaly", seconds=900)
     def _() -> None:
-        play(seed_of(1) * 1000 + number, lambda faults: itertools.islice(faults.rounds(), rounds))
+        with cluster(seed_of(1) * 1000 + number, SYNCHRONOUS, THROTTLED_SECONDS) as (faults, workload):
+            lasting = LastingFaults(faults, workload)
+            play(faults, workload, itertools.islice(faults.rounds([*lasting.kinds(), lasting.one_zone_after_another]), rounds))
 
 
-_wanted = int(os.environ.get("CAIRN_FAULTS", "0"))
-for _number, _done in enumerate(range(0, _wanted, ROUNDS_PER_CLUSTER), 1):
-    add_long_test(_number, min(ROUNDS_PER_CLUSTER, _wanted - _done))
+for _number, _rounds in long_runs():
+    add_long_test(_number, _rounds)
