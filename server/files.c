@@ -8,6 +8,7 @@
 #include "server/files.h"
 
 #include "base/clamp.h"
+#include "server/conf/config.h"
 
 #include <sys/resource.h>
 
@@ -33,7 +34,7 @@ struct files_split files_split_of(uint64_t limit, uint64_t maxclients)
     return s;
 }
 
-struct files_split files_split_here(uint64_t maxclients)
+static struct files_split raise_and_split(uint64_t maxclients)
 {
     const rlim_t wanted = (rlim_t)maxclients + PART_MAX + STORE_ALL;
     struct rlimit now, higher;
@@ -49,4 +50,14 @@ struct files_split files_split_here(uint64_t maxclients)
     if (getrlimit(RLIMIT_NOFILE, &higher) == 0)
         now = higher;
     return files_split_of(now.rlim_cur, maxclients);
+}
+
+struct files_split files_split_here(const struct config *c, uint64_t maxclients)
+{
+    uint64_t each = config_int(c, "proxy-port") != 0 || config_int(c, "tls-proxy-port") != 0 ? 2 : 1;
+    struct files_split s = raise_and_split(maxclients * each);
+
+    s.clients /= each;
+    s.missing = (maxclients - s.clients) * each;
+    return s;
 }

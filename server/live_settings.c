@@ -45,7 +45,9 @@ static enum err logging(void *context, struct config *c)
 /* All zeros unless maxclients has been raised. */
 static struct files_split files_for(struct node *n, const struct client_limits *l)
 {
-    return l->maxclients > clients_limits(node_clients(n)).maxclients ? files_split_here(l->maxclients) : (struct files_split){0};
+    bool is_raised = l->maxclients > clients_limits(node_clients(n)).maxclients;
+
+    return is_raised ? files_split_here(node_config(n), l->maxclients) : (struct files_split){0};
 }
 
 static enum err enough_files(void *context, struct config *c)

@@ -109,7 +109,7 @@ static enum err share_files(struct options *o)
 {
     uint64_t wanted = o->limits.maxclients;
     char text[24], *words[] = {text};
-    struct files_split files = files_split_here(wanted);
+    struct files_split files = files_split_here(o->config, wanted);
 
     if (files.clients == 0)
         return err_set(ERR_INVALID, "a limit of %llu open files is too low: raise 'ulimit -n' (or LimitNOFILE=)",
@@ -120,7 +120,7 @@ static enum err share_files(struct options *o)
     if (files.clients == wanted)
         return OK;
     log_event(LOG_WARNING, "open files: limit=%llu wanted=%llu", (unsigned long long)files.limit,
-              (unsigned long long)(files.limit + wanted - files.clients));
+              (unsigned long long)(files.limit + files.missing));
     log_event(LOG_WARNING,
               "Current maximum open files is %llu. maxclients has been reduced from %llu to %llu to compensate for low ulimit. If you "
               "need higher maxclients increase 'ulimit -n'.",

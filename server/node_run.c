@@ -22,6 +22,7 @@
 #include "server/node/node_priv.h"
 #include "server/node_stop.h"
 #include "server/ports.h"
+#include "server/proxy/proxy.h"
 #include "server/replication/repl.h"
 #include "server/script/script.h"
 #include "server/sentinel/sentinel.h"
@@ -189,6 +190,7 @@ static void loop_init(struct main_loop *m, struct node *n)
 enum err node_run(struct node *n, const struct options *o, node_ready *listening, node_ready *ready, void *context)
 {
     struct main_loop m = {0};
+    struct proxy *proxy = proxy_new(n);
     struct workers *workers = NULL;
     struct http *http = NULL;
     struct sentinel *sentinel = NULL;
@@ -202,6 +204,8 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     e = workers_start(n, n->workers, &workers);
     if (e == OK)
         e = ports_open(m.ports, workers);
+    if (e == OK)
+        e = proxy_open(proxy, workers);
     if (e == OK)
         e = http_open(n, workers, &http);
     if (e == OK)
@@ -227,6 +231,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     }
     progress_loop_end();
     watchdog_stop(watchdog);
+    proxy_close(proxy);
     commit_gate_stop(n->commit_gate);
     http_stop(http);
     sentinel_close(sentinel);
@@ -240,6 +245,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     workers_free(workers);
     if (n->archiver != NULL && e == OK && (atomic_load(&n->shutdown) & SHUTDOWN_NOW) == 0)
         archiver_finish(n->archiver, config_int(n->config, "shutdown-timeout") * 1000);
+    proxy_free(proxy);
     ports_free(m.ports);
     http_free(http);
     watchdog_free(watchdog);

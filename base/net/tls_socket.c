@@ -162,6 +162,18 @@ ssize_t tls_write(struct ssl_st *tls, const void *from, size_t size, bool *wants
     return outcome(tls, SSL_write(tls, from, size < INT_MAX ? (int)size : INT_MAX), wants_read, wants_write);
 }
 
+bool tls_end_output(struct ssl_st *tls)
+{
+    bool wants_read = false, wants_write = false;
+    int result;
+
+    ERR_clear_error();
+    result = SSL_shutdown(tls);
+    if (result < 0)
+        (void)outcome(tls, result, &wants_read, &wants_write);
+    return !wants_write;
+}
+
 bool tls_pending(struct ssl_st *tls)
 {
     return SSL_pending(tls) > 0;

@@ -41,6 +41,9 @@ ssize_t tls_read(struct ssl_st *tls, void *to, size_t size, bool *wants_read, bo
 ssize_t tls_write(struct ssl_st *tls, const void *from, size_t size, bool *wants_read, bool *wants_write);
 ssize_t tls_handshake(struct ssl_st *tls, bool *wants_read, bool *wants_write);
 
+/* Tells the peer that nothing more is sent; reading goes on. False: call it again when the socket is writable. */
+bool tls_end_output(struct ssl_st *tls);
+
 /* Whether decrypted bytes are waiting, which no poll will announce. */
 bool tls_pending(struct ssl_st *tls);
 

@@ -13,6 +13,7 @@
 #include "server/client/client_priv.h"
 #include "server/client/monitor.h"
 #include "server/client/peer.h"
+#include "server/client/proxied.h"
 
 struct client_limits client_limits_default(void)
 {
@@ -119,6 +120,8 @@ void client_gone(struct client *client)
     }
     pthread_mutex_unlock(&c->lock);
     atomic_fetch_sub(&c->count, 1);
+    if (client_is_proxied(client))
+        atomic_fetch_sub(&c->proxied, 1);
 }
 
 struct client *clients_link_add(struct clients *c, int fd, msec_t now_ms)
@@ -159,6 +162,7 @@ void client_unref(struct client *c)
         return;
     for (size_t i = 0; i < sizeof c->texts / sizeof c->texts[0]; i++)
         free(c->texts[i]);
+    free(LOAD(c->origin));
     free(c);
 }
 
@@ -174,11 +178,15 @@ uint64_t client_id(const struct client *c)
 
 const char *client_address(const struct client *c)
 {
-    return c->address;
+    const char *origin = atomic_load(&c->origin);
+
+    return origin != NULL ? origin : c->address;
 }
 
 bool client_is_local(const struct client *c)
 {
+    if (client_is_proxied(c)) /* a load balancer on this machine may stand for anybody */
+        return false;
     return (LOAD(c->flags) & CLIENT_FLAG_UNIX) != 0 || strncmp(c->address, "127.", 4) == 0 ||
            strncmp(c->address, "[::1]:", 6) == 0;
 }

@@ -121,7 +121,7 @@ size_t clients_evict(struct clients *c)
             break;
         total -= client_memory(largest) < total ? client_memory(largest) : total;
         log_event(LOG_NOTICE, "client evicted: id=%llu addr=%s bytes=%llu", (unsigned long long)largest->id,
-                  largest->address, (unsigned long long)client_memory(largest));
+                  client_address(largest), (unsigned long long)client_memory(largest));
         client_set_flag(largest, CLIENT_FLAG_CLOSING, true);
         worker_post(largest->worker, message_new(MESSAGE_CLOSE, largest));
         atomic_fetch_add(&c->evicted, 1);

@@ -69,7 +69,7 @@ static void snapshot(const struct client *c, msec_t now_ms, struct client_snapsh
         .command = LOAD(c->command),
         .protocol = (int)LOAD(c->protocol),
     };
-    memcpy(out->address, c->address, sizeof out->address);
+    strncpy(out->address, client_address(c), sizeof out->address - 1);
     memcpy(out->local_address, c->local_address, sizeof out->local_address);
     if (out->idle_s < 0)
         out->idle_s = 0;

@@ -8,8 +8,11 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+
+#include "base/num.h"
 
 static void print(const struct sockaddr_storage *address, char out[64])
 {
@@ -66,19 +69,65 @@ void peer_options(int fd, int64_t keepalive_s)
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof count);
 }
 
+static bool is_local(const struct sockaddr_storage *peer)
+{
+    if (peer->ss_family == AF_INET)
+        return (ntohl(((const struct sockaddr_in *)peer)->sin_addr.s_addr) >> 24) == 127;
+    if (peer->ss_family == AF_INET6) {
+        const struct in6_addr *v6 = &((const struct sockaddr_in6 *)peer)->sin6_addr;
+
+        return IN6_IS_ADDR_LOOPBACK(v6) || (IN6_IS_ADDR_V4MAPPED(v6) && v6->s6_addr[12] == 127);
+    }
+    return true;
+}
+
 bool peer_is_local(int fd)
 {
     struct sockaddr_storage peer = {0};
     socklen_t size = sizeof peer;
 
-    if (getpeername(fd, (struct sockaddr *)&peer, &size) != 0)
-        return false;
-    if (peer.ss_family == AF_INET)
-        return (ntohl(((const struct sockaddr_in *)&peer)->sin_addr.s_addr) >> 24) == 127;
-    if (peer.ss_family == AF_INET6) {
-        const struct in6_addr *v6 = &((const struct sockaddr_in6 *)&peer)->sin6_addr;
+    return getpeername(fd, (struct sockaddr *)&peer, &size) == 0 && is_local(&peer);
+}
 
-        return IN6_IS_ADDR_LOOPBACK(v6) || (IN6_IS_ADDR_V4MAPPED(v6) && v6->s6_addr[12] == 127);
+bool peer_parse(struct slice text, char address[64], bool *is_loopback)
+{
+    struct sockaddr_storage peer = {0};
+    struct sockaddr_in v4 = {.sin_family = AF_INET};
+    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6};
+    char ip[64] = "", *colon;
+    uint64_t port;
+
+    if (text.size == 0 || text.size >= sizeof ip || memchr(text.data, '\0', text.size) != NULL)
+        return false;
+    memcpy(ip, text.data, text.size);
+    colon = strrchr(ip, ':');
+    if (colon == NULL || !num_parse_u64(slice_str(colon + 1), &port) || port > UINT16_MAX)
+        return false;
+    *colon = '\0';
+    v4.sin_port = v6.sin6_port = htons((uint16_t)port);
+    if (ip[0] == '[' && colon[-1] == ']') {
+        colon[-1] = '\0';
+        if (inet_pton(AF_INET6, ip + 1, &v6.sin6_addr) != 1)
+            return false;
+        memcpy(&peer, &v6, sizeof v6);
+    } else if (inet_pton(AF_INET, ip, &v4.sin_addr) == 1) {
+        memcpy(&peer, &v4, sizeof v4);
+    } else {
+        return false;
     }
+    print(&peer, address);
+    *is_loopback = is_local(&peer);
     return true;
+}
+
+void peer_reset_on_close(int fd)
+{
+    setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+}
+
+bool peer_has_all(int fd)
+{
+    int unacknowledged = 0;
+
+    return ioctl(fd, TIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0;
 }

@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/slice.h"
+
 /* "ip:port", "[v6]:port", or "path:0" for unix sockets; "?:0" if unknown. */
 void peer_addresses(int fd, char address[64], char local_address[64]);
 
@@ -14,5 +16,14 @@ void peer_addresses(int fd, char address[64], char local_address[64]);
 void peer_options(int fd, int64_t keepalive_s);
 
 bool peer_is_local(int fd); /* loopback or unix */
+
+/* Reads "ip:port" or "[v6]:port", and writes it as peer_addresses does. Returns false for any other text. */
+bool peer_parse(struct slice text, char address[64], bool *is_loopback);
+
+/* Closing the socket will discard what has not been sent, and leave neither side in TIME_WAIT. */
+void peer_reset_on_close(int fd);
+
+/* Whether the peer's kernel has acknowledged all that was written. */
+bool peer_has_all(int fd);
 
 #endif

@@ -72,6 +72,7 @@ room(server_cmd
         cluster/cmd_cluster_slots.c
         cluster/cmd_clusterscan.c
         cluster/cmd_migrate.c
+        cluster/cmd_proxy.c
         cluster/cmd_replication.c
         cluster/migrate_stream.c
         admin/cmd_acl.c

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "server/client/peer.h"
+#include "server/client/proxied.h"
 #include "server/net/tls.h"
 #include "server/node/node_priv.h"
 
@@ -147,6 +148,9 @@ void conn_close(struct conn *c)
         conn_unknown_forget(c);
     if (c->counted_held)
         conn_held_closed(c);
+    /* Otherwise each short connection would block a port of the forwarding node for a minute, and that node would run out of ports. */
+    if (LOAD(c->client->origin) != NULL && peer_has_all(c->fd))
+        peer_reset_on_close(c->fd);
     tls_free(c->tls);
     c->tls = NULL;
     client_forget_socket(c->client);
@@ -184,6 +188,8 @@ void conn_open(struct worker *w, int fd, unsigned flags, void *tls)
     c->client = client_new(w->clients, &w->shared, fd, address, local_address, w->steady_ms);
     c->client->conn = c;
     client_set_flag(c->client, (enum client_flag)flags, true);
+    if ((flags & CLIENT_FLAG_PROXY) != 0)
+        client_set_proxied(c->client, NULL);
     session_init(&c->session, w->node, c->client);
     c->session.tls = tls != NULL;
     c->session.ipv6 = local_address[0] == '[';

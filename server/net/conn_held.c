@@ -86,8 +86,8 @@ static int64_t release(struct conn *c, const struct commit_view *view)
 
 static void close_unknown(struct conn *c, const char *reason)
 {
-    log_event(LOG_VERBOSE, "client closed: id=%llu addr=%s reason=%s held_bytes=%zu", (unsigned long long)c->client->id, c->client->address,
-              reason, conn_output_pending(c) - c->sendable);
+    log_event(LOG_VERBOSE, "client closed: id=%llu addr=%s reason=%s held_bytes=%zu", (unsigned long long)c->client->id,
+              client_address(c->client), reason, conn_output_pending(c) - c->sendable);
     commit_gate_count_unknown(c->worker->gate);
     conn_close(c);
 }

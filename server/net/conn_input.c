@@ -93,7 +93,7 @@ static bool execute_one(struct conn *c, const struct resp_request *r, const stru
         return true;
     if (__builtin_expect(is_http(argv[0]), 0)) {
         log_event(LOG_WARNING, "client closed: id=%llu addr=%s reason=http-request", (unsigned long long)c->client->id,
-                  c->client->address);
+                  client_address(c->client));
         conn_close(c);
         return false;
     }
@@ -229,7 +229,7 @@ static size_t process(struct conn *c, uint8_t *data, size_t size)
         if (done == count && error != NULL && c->state == CONN_READY && !c->closing) {
             buf_append_format(&c->out, "-%s\r\n", error);
             log_event(LOG_VERBOSE, "client closed: id=%llu addr=%s reason=\"%s\"", (unsigned long long)c->client->id,
-                      c->client->address, error);
+                      client_address(c->client), error);
             conn_close_after_reply(c);
             break;
         }
@@ -408,7 +408,7 @@ void conn_readable(struct conn *c)
     c->query.size += (size_t)got;
     if (c->query.size - c->query_at > w->limits.query_bytes_max && !c->is_unlimited) {
         log_event(LOG_WARNING, "client closed: id=%llu addr=%s reason=query-buffer-limit", (unsigned long long)c->client->id,
-                  c->client->address);
+                  client_address(c->client));
         atomic_fetch_add(&w->clients->query_limit_closes, 1);
         conn_close(c);
         return;

@@ -48,7 +48,7 @@ bool conn_enforce_limit(struct conn *c)
     if ((conn_output_pending(c) < 1024 && !c->overrun) || conn_kind(c) == CLIENT_PRIMARY || !over_limit(c))
         return false;
     log_event(LOG_WARNING, "client closed: id=%llu addr=%s reason=output-buffer-limit pending_bytes=%zu",
-              (unsigned long long)c->client->id, c->client->address, conn_output_pending(c));
+              (unsigned long long)c->client->id, client_address(c->client), conn_output_pending(c));
     atomic_fetch_add(&c->worker->clients->output_limit_closes, 1);
     conn_close(c);
     return true;

@@ -35,7 +35,7 @@ bool conn_unknown_close(struct conn *c, size_t replies)
         (replies <= REPLIES_BYTES && (c->unknown == 0 || LOAD(c->worker->clients->unknown) <= ALL_BYTES)))
         return false;
     log_event(LOG_WARNING, "client closed: id=%llu addr=%s reason=not-authenticated pending_bytes=%zu query_bytes=%zu",
-              (unsigned long long)c->client->id, c->client->address, replies, c->query.size - c->query_at);
+              (unsigned long long)c->client->id, client_address(c->client), replies, c->query.size - c->query_at);
     atomic_fetch_add(replies > REPLIES_BYTES ? &c->worker->clients->output_limit_closes
                                              : &c->worker->clients->query_limit_closes,
                      1);

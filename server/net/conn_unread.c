@@ -90,7 +90,7 @@ bool conn_unread_tick(struct conn *c)
     conn_unread_count(c);
     if (c->deaf && c->sendable > 0 && c->query.size > c->query_at && c->worker->steady_ms - c->taken_ms > SILENT_MS) {
         log_event(LOG_WARNING, "client closed: id=%llu addr=%s reason=replies-not-read pending_bytes=%zu query_bytes=%zu",
-                  (unsigned long long)c->client->id, c->client->address, conn_output_pending(c), c->query.size - c->query_at);
+                  (unsigned long long)c->client->id, client_address(c->client), conn_output_pending(c), c->query.size - c->query_at);
         atomic_fetch_add(&c->worker->clients->output_limit_closes, 1);
         conn_close(c);
         return true;

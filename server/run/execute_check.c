@@ -193,7 +193,7 @@ static bool allowed_while_loading(const struct command *command)
                                         "info", "lastsave", "latency|", "lolwut", "memory|help", "module|", "monitor", "multi",
                                         "object|help", "psubscribe", "publish", "pubsub|", "punsubscribe", "quit", "readonly",
                                         "readwrite", "reset", "select", "shutdown", "slowlog|", "subscribe", "time",
-                                        "unsubscribe", "unwatch"};
+                                        "unsubscribe", "unwatch", "proxy"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         size_t size = strlen(names[i]);
