@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FORMAT = 1, SUM_LINE_BYTES = 21, TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
+enum { FORMAT = 2, FORMAT_WITHOUT_GROUP = 1, SUM_LINE_BYTES = 21, TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
 
 static const char *const state_names[ARCHIVE_SLOT_STATES] = {"none", "owned", "migrating", "importing"};
 
@@ -59,10 +59,12 @@ void archive_notes_format(const struct archive_notes *n, struct buf *out)
 {
     size_t from = out->size;
 
-    buf_append_format(out, "cairn-notes %d\nstarted %lld\nstepped-down %s\n", FORMAT, (long long)n->started_ms,
-                      n->stepped_down ? "yes" : "no");
+    buf_append_format(out, "cairn-notes %d\nstarted %lld\nstepped-down %s\n", n->group[0] != '\0' ? FORMAT : FORMAT_WITHOUT_GROUP,
+                      (long long)n->started_ms, n->stepped_down ? "yes" : "no");
     if (n->interval_s > 0)
         buf_append_format(out, "interval %" PRIu32 "\n", n->interval_s);
+    if (n->group[0] != '\0')
+        buf_append_format(out, "group %s\n", n->group);
     if (n->node[0] != '\0')
         buf_append_format(out, "node %s\n", n->node);
     for (size_t at = 0; at < n->peers.size; at += ARCHIVE_NODE_ID_BYTES)
@@ -143,6 +145,8 @@ static bool line_parse(const struct slice *words, size_t count, struct archive_n
         n->interval_s = (uint32_t)seconds;
         return true;
     }
+    if (slice_is(words[0], "group"))
+        return id_parse(words[1], n->group);
     if (slice_is(words[0], "node"))
         return id_parse(words[1], n->node);
     if (slice_is(words[0], "stepped-down")) {

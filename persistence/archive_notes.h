@@ -3,10 +3,11 @@
  *
  * The file `notes` in the run's folder is replaced as a whole, before the run's text says that the archive has reached a later time:
  *
- *   cairn-notes 1
+ *   cairn-notes 1                 2 if it has a `group` line
  *   started <unix ms>             the server was the master of this history from this time on, at the latest
  *   stepped-down yes|no           it has become a replica since
  *   interval <seconds>            how often it archives
+ *   group <40 hex>                in a replica group: its id. Such notes have none of the next three lines
  *   node <40 hex>                 in a cluster: its node id
  *   peer <40 hex>                 for each other node that it knew while it had slots
  *   slots <from ms> <time ms> <epoch> <state> <first> <last>      in the order in which they happened
@@ -44,6 +45,7 @@ struct archive_notes {
     msec_t started_ms;
     bool stepped_down;
     uint32_t interval_s; /* 0: not known */
+    char group[ARCHIVE_NODE_ID_BYTES + 1]; /* "": not in a group */
     char node[ARCHIVE_NODE_ID_BYTES + 1]; /* "": not in a cluster */
     struct buf peers;                     /* ids of ARCHIVE_NODE_ID_BYTES each, without separators */
     struct archive_changes changes;

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/spool.h"
 #include "base/thread.h"
@@ -14,6 +15,7 @@
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
+#include "server/node/group_view.h"
 #include "server/replication/repl.h"
 #include "server/snapshot/archiver_priv.h"
 #include "server/stat/watch.h"
@@ -29,6 +31,7 @@ struct round {
     lsn_t end;
     lsn_t committed; /* a failover of a synchronous shard may take back the frames that end after this position */
     msec_t time_ms;  /* no write after `end` had been acknowledged by this time */
+    msec_t frame_ms; /* of the last frame that it has read */
 };
 
 /* ---- The log is kept for the repository ---- */
@@ -63,11 +66,16 @@ static bool has_repository(const struct archiver *a)
     return has;
 }
 
+static bool is_master(const struct archiver *a)
+{
+    return !node_is_replica(a->node) && !node_is_witness(a->node);
+}
+
 /* On the main thread: the other one may be waiting for a disk that does not answer. */
 static void limit_hold(struct archiver *a)
 {
     struct archive_hold_rules rules = {.lag_max = (uint64_t)config_int(node_config(a->node), "archive-lag-max"),
-                                       .archives = has_repository(a) && !node_is_replica(a->node)};
+                                       .archives = has_repository(a) && is_master(a)};
 
     pthread_mutex_lock(&a->lock);
     rules.failing = a->error[0] != '\0';
@@ -107,7 +115,7 @@ static enum err part_read(struct archiver *a, struct wal_reader *r, struct round
         if (f.bytes.size > PART_BYTES && spool_check(frames) != OK)
             return err_set(ERR_IO, "the node's disk has no room for a temporary copy of a change of %zu bytes", f.bytes.size);
         buf_append_slice(frames, f.bytes);
-        part->time_ms = f.head.time_ms;
+        round->frame_ms = part->time_ms = f.head.time_ms;
         part->end = f.end;
         if (f.end == a->start_tail)
             a->start_tail_ms = f.head.time_ms;
@@ -156,13 +164,23 @@ static enum err find_repository(struct archiver *a, const char *path)
     return e;
 }
 
-/* The time until which the run is complete. A master must not vouch for a time in which its replica may have taken writes. */
-static msec_t complete_until(const struct archiver *a, msec_t round_ms)
+/* A valid lease proves that the group has had no later master so far. */
+static bool leads_group(const struct archiver *a)
 {
-    msec_t sure_ms;
+    struct commit_view view;
 
-    if (!slot_record_in_doubt(record_of(a), &sure_ms) || sure_ms > round_ms)
-        return round_ms;
+    commit_gate_look(node_commit_gate(a->node), &view);
+    return view.mode == COMMIT_MASTER && view.open && group_view_own_term(a->node) != 0;
+}
+
+/* The time until which the run is complete. A master must not vouch for a time in which its replica may have taken writes. */
+static msec_t complete_until(const struct archiver *a, const struct round *round)
+{
+    msec_t sure_ms = round->frame_ms;
+    bool in_doubt = node_is_group(a->node) ? !leads_group(a) : slot_record_in_doubt(record_of(a), &sure_ms);
+
+    if (!in_doubt || sure_ms > round->time_ms)
+        return round->time_ms;
     if (sure_ms == 0)
         sure_ms = a->start_tail_ms;
     return sure_ms > a->run.reached_ms ? sure_ms : a->run.reached_ms;
@@ -189,6 +207,8 @@ static enum err round_run(struct archiver *a, const char *path)
 
     if (node_has_bus(a->node) && repl_data_lost(node_replication(a->node))) /* a restore would take its log for the shard's */
         return err_set(ERR_INVALID, "this master has lost data, and archives nothing while it waits for a replica to take over");
+    if (node_is_group(a->node) && !leads_group(a) && !is_same_log(a)) /* a wiped or replaced node's history is not the group's */
+        return ERR_AGAIN;
     TRY(find_repository(a, path));
     TRY(archiver_notice_loss(a));
     wal_history(wal, &h);
@@ -202,7 +222,7 @@ static enum err round_run(struct archiver *a, const char *path)
     if (e == OK)
         e = archiver_save_notes(a, &a->run);
     if (e == OK) {
-        a->run.reached_ms = complete_until(a, round.time_ms);
+        a->run.reached_ms = complete_until(a, &round);
         e = archive_save(a->place.vfs, a->place.dir, &a->run);
     }
     if (e != OK) { /* the next round looks at what the repository has, and the log */
@@ -241,10 +261,26 @@ static void step_down(struct archiver *a, const char *path)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
-/* A change of slots is archived at the next look: until then no restore knows who owns them. */
+static uint64_t group_members(const struct archiver *a)
+{
+    struct group_view view;
+    uint64_t digest = 0;
+
+    if (!node_is_group(a->node))
+        return 0;
+    group_view_get(a->node, &view);
+    for (unsigned i = 0; i < view.node_count; i++)
+        digest ^= view.nodes[i].member ? hash_sum(slice_str(view.nodes[i].id)) : 0;
+    return digest;
+}
+
+/*
+ * A change of slots is archived at the next look: until then no restore knows who owns them. So is a new member of a group, which could not
+ * archive the log from before its full sync if it took over.
+ */
 static bool is_due(const struct archiver *a)
 {
-    return (a->error[0] == '\0' && slot_record_has_news(record_of(a))) ||
+    return (a->error[0] == '\0' && (slot_record_has_news(record_of(a)) || group_members(a) != a->members)) ||
            clock_steady_ms() - a->tried_ms >= config_int(node_config(a->node), "archive-interval") * 1000 ||
            (a->error[0] == '\0' && a->run.replid[0] != '\0' && wal_tail(node_wal(a->node)) - a->run.reached > PART_BYTES);
 }
@@ -255,7 +291,7 @@ static void look(struct archiver *a, bool at_once)
     const char *repository = config_string(node_config(a->node), "archive-repository", &path);
     enum err e;
 
-    if (repository[0] == '\0' || node_is_replica(a->node) || node_loading(a->node, NULL)) {
+    if (repository[0] == '\0' || !is_master(a) || node_loading(a->node, NULL)) {
         if (repository[0] != '\0' && a->run.replid[0] != '\0')
             step_down(a, repository);
         rest(a);
@@ -266,6 +302,7 @@ static void look(struct archiver *a, bool at_once)
         wal_history(node_wal(a->node), &h);
         archiver_notice_history(a, &h);
         a->tried_ms = clock_steady_ms();
+        a->members = group_members(a);
         err_clear();
         e = round_run(a, repository);
         if (e == ERR_AGAIN)

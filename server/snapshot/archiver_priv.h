@@ -34,6 +34,7 @@ struct archiver {
     msec_t start_tail_ms;               /* the time of the frame that ends at start_tail, once this process has read it */
     char foreign[HISTORY_ID_BYTES + 1]; /* a history whose archive is not this log's; "": none */
     msec_t tried_ms;
+    uint64_t members; /* of its group, at that time: a digest of their ids */
     /* Under lock */
     pthread_mutex_t lock;
     pthread_cond_t on_finished;

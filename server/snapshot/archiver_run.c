@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "server/conf/config.h"
+#include "server/node/group_view.h"
 #include "server/snapshot/origin.h"
 
 #include <inttypes.h>
@@ -135,8 +136,12 @@ static enum err notes_open(struct archiver *a, const struct archive_run *run)
 enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
 {
     uint32_t interval_s = (uint32_t)config_int(node_config(a->node), "archive-interval");
+    struct group_view view = {.id = ""};
 
-    a->notes_saved = a->notes_saved && a->notes.interval_s == interval_s;
+    if (node_is_group(a->node))
+        group_view_get(a->node, &view);
+    a->notes_saved = a->notes_saved && a->notes.interval_s == interval_s && strcmp(a->notes.group, view.id) == 0;
+    memcpy(a->notes.group, view.id, sizeof a->notes.group);
     a->notes.interval_s = interval_s;
     if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms) || !a->notes_saved)
         TRY(archive_notes_save(a->place.vfs, a->place.dir, run, &a->notes));

@@ -17,6 +17,7 @@
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
+#include "server/node/group_view.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 
@@ -192,10 +193,15 @@ static enum err write_history(struct log_copy *c, const struct history *of, lsn_
 /* The mode belongs to the shard, and may be on although this node's directive is not. */
 static enum err write_settings(struct node *n, const char *dir)
 {
-    char text[128];
+    struct group_view view;
+    char text[256];
 
     snprintf(text, sizeof text, "sync-replication %s\nsync-min-copies %d\n", commit_gate_is_on(node_commit_gate(n)) ? "yes" : "no",
              (int)config_int(node_config(n), "sync-min-copies"));
+    if (node_is_group(n)) {
+        group_view_get(n, &view);
+        snprintf(text + strlen(text), sizeof text - strlen(text), "group-id %s\ngroup-name %s\n", view.id, view.name);
+    }
     return atomic_file_write(vfs_posix(), dir, "settings", slice_str(text));
 }
 

@@ -17,6 +17,7 @@
 #include "persistence/wal.h"
 #include "server/client/clients.h"
 #include "server/node/commit_gate.h"
+#include "server/node/group_view.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 #include "server/run/call.h"
@@ -108,6 +109,18 @@ static uint32_t log_generation(struct node *n)
     return h.generation;
 }
 
+static enum err check_is_data_node(struct node *n)
+{
+    struct group_view view;
+
+    group_view_get(n, &view);
+    if (node_is_witness(n))
+        return err_set(ERR_INVALID, "this node is a witness, which holds no data");
+    if (view.id[0] == '\0' || (!node_is_replica(n) && view.master != view.myself))
+        return err_set(ERR_INVALID, "this node is neither the master nor a replica of its group: see INFO group");
+    return OK;
+}
+
 /* A backup names the slots of the node's shard, so the data must be that shard's. */
 static enum err check_has_shard_data(struct node *n)
 {
@@ -115,6 +128,8 @@ static enum err check_has_shard_data(struct node *n)
 
     if (!node_has_bus(n))
         return OK;
+    if (node_is_group(n))
+        TRY(check_is_data_node(n));
     if (repl_data_lost(node_replication(n)))
         return err_set(ERR_INVALID, "this master has lost data: back up when a replica has taken over");
     repl_report(node_replication(n), &state);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "tools/snapshot/client/answer.h"
+#include "tools/snapshot/client/group_info.h"
 #include "tools/snapshot/repository/manifest.h"
 #include "tools/snapshot/repository/pruned.h"
 #include "tools/snapshot/repository/settings.h"
@@ -79,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     (void)settings_parse(rest);
+    group_info_parse(rest, &(struct group_info){.count = 0});
     while (answer_read(&s, &r) == OK) {
         (void)answer_info(&r, "role");
         answer_free(&r);

@@ -17,9 +17,11 @@ add_executable(cairn-snapshot
     repository/uploads.c
     client/answer.c
     client/functions.c
+    client/group_info.c
     client/identity.c
     client/link.c
     client/link_url.c
+    client/master.c
     client/nodes.c
     client/options.c
     client/target.c

@@ -19,6 +19,7 @@
 #include "tools/snapshot/backup/replicas.h"
 #include "tools/snapshot/backup/report.h"
 #include "tools/snapshot/client/identity.h"
+#include "tools/snapshot/client/master.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -104,24 +105,32 @@ static enum err connect_masters(struct backup *b, struct link *seed)
 
 static enum err connect_all(struct backup *b)
 {
+    struct group_info group = {.is_group = false};
     struct link *seed;
-    enum err e;
+    enum err e = one_node ? link_open(&asked, &seed) : master_connect(&asked, &seed);
 
-    TRY(link_open(&asked, &seed));
+    if (e == ERR_BUSY)
+        return err_context(e, "only --one-node can take a backup now");
+    TRY(e);
     e = nodes_in_cluster(seed, &b->manifest.cluster);
     if (e == OK && b->manifest.cluster && !one_node) {
         e = connect_masters(b, seed);
         link_close(seed);
         return e;
     }
-    if (e == OK && from_replicas)
-        e = err_set(ERR_INVALID, "--from-replicas is for a whole cluster: to back up one replica, connect to it without that option");
+    if (e == OK && from_replicas && !one_node)
+        e = master_ask_group(seed, &group);
+    if (e == OK && from_replicas && !group.is_group)
+        e = err_set(ERR_INVALID, "--from-replicas is for a whole cluster or group: to back up one replica, connect to it without that "
+                                 "option");
     if (e == OK)
         e = replicas_check(seed);
-    if (e == OK)
-        return add_node(b, seed);
-    link_close(seed);
-    return e;
+    if (e != OK) {
+        link_close(seed);
+        return e;
+    }
+    TRY(add_node(b, seed));
+    return from_replicas ? master_connect_replica(&asked, &group, &b->links[0]) : OK;
 }
 
 /* ---- The moment ---- */
@@ -396,9 +405,9 @@ int part_backup(int argc, char **argv)
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES",
          "limit the bytes copied per second, for example 20mb (default: 50mb; 0: no limit)"},
         {"--one-node", NULL, OPTION_FLAG, &one_node, NULL,
-         "in a cluster, back up only the node that you connect to, which may be a replica"},
+         "in a cluster or group, back up only the node that you connect to, which may be a replica"},
         {"--from-replicas", NULL, OPTION_FLAG, &from_replicas, NULL,
-         "in a cluster, back up a replica of each master instead of the master"},
+         "in a cluster or group, back up a replica of each master instead of the master"},
         {"--no-pause", NULL, OPTION_FLAG, &no_pause, NULL,
          "do not pause writes; the nodes' snapshots may then differ by some milliseconds"},
         {"--allow-uncommitted", NULL, OPTION_FLAG, &allow_uncommitted, NULL,
@@ -406,8 +415,9 @@ int part_backup(int argc, char **argv)
     };
     static const struct command_words c = {
         .usage = "backup [OPTIONS] REPOSITORY",
-        .about = "Backs up a running node, or all masters of its cluster, into REPOSITORY. This is a directory or\n"
-                 "s3://BUCKET/FOLDER, and is created if necessary. Only files that the repository lacks are copied.\n"
+        .about = "Backs up a running node, the master of its group, or all masters of its cluster, into REPOSITORY.\n"
+                 "This is a directory or s3://BUCKET/FOLDER, and is created if necessary.\n"
+                 "Only files that the repository lacks are copied.\n"
                  "Clients are served during the backup, but in a cluster writes are paused for one network round trip.\n"
                  "The user needs the permissions +snapshot +info +ping, and in a cluster also +cluster|nodes.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 1,

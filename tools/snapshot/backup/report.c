@@ -1,10 +1,11 @@
 /*
- * report.c - SNAPSHOT REPORT; whose backup a manifest is: a cluster's by the ids of its nodes, a single node's by its address.
+ * report.c - SNAPSHOT REPORT; whose backup a manifest is: a cluster's or a group's by ids, a single node's by its address.
  */
 #include "tools/snapshot/backup/report.h"
 
 #include "base/alloc.h"
 #include "tools/snapshot/client/identity.h"
+#include "tools/snapshot/client/master.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@ struct known { /* nodes that answer, and how manifests name them */
     struct link *links[REPORTED_MAX];
     char ids[REPORTED_MAX][MANIFEST_NODE_ID_BYTES + 1]; /* "": in no cluster */
     size_t count;
+    struct group_info group;
 };
 
 static enum err report_send(struct link *l, const char *what, int64_t time_ms)
@@ -42,7 +44,7 @@ static enum err add(struct known *k, struct link *take_l, bool cluster)
 
     k->links[k->count++] = take_l;
     if (!cluster)
-        return OK;
+        return master_ask_group(take_l, &k->group);
     e = nodes_self(take_l, k->ids[k->count - 1], &slots); /* the user who takes backups may not run CLUSTER MYID */
     buf_free(&slots);
     return e == ERR_BUSY ? OK : e; /* slots that are moving do not matter here */
@@ -72,7 +74,7 @@ static enum err connect_all(struct known *k, const struct link_options *asked)
     bool cluster;
     enum err e;
 
-    TRY(link_open(asked, &seed));
+    TRY(master_connect(asked, &seed));
     e = nodes_in_cluster(seed, &cluster);
     if (e != OK) {
         link_close(seed);
@@ -103,16 +105,21 @@ static enum err newest_of(const struct repository *r, const struct known *k, int
     *time_ms = 0;
     TRY(repository_names(r, &names));
     for (size_t i = names.count; i-- > 0 && *time_ms == 0 && e == OK;) {
+        struct settings settings = {.known = false};
         struct manifest m;
 
         e = repository_load(r, names.names[i], &m);
         if (e != OK)
             break;
-        if (is_of(&m, k))
+        if (k->group.id[0] != '\0')
+            e = repository_read_settings(r, &m.nodes[0], &settings);
+        if (k->group.id[0] != '\0' ? strcmp(settings.group_id, k->group.id) == 0 : is_of(&m, k))
             *time_ms = m.time_ms;
         manifest_free(&m);
     }
     repository_names_free(&names);
+    if (e == OK && *time_ms == 0 && k->group.id[0] != '\0')
+        e = err_set(ERR_NOT_FOUND, "%s has no backup of the group %.8s", repository_path(r), k->group.id);
     if (e == OK && *time_ms == 0)
         e = err_set(ERR_NOT_FOUND, "%s has no backup of %s: use the same address as for the backup (cairn-snapshot show prints it)",
                     repository_path(r),

@@ -101,6 +101,11 @@ const char *link_address(const struct link *l)
     return l->address;
 }
 
+void link_set_timeout(struct link *l, long timeout_s)
+{
+    l->timeout_ms = timeout_s > 0 && timeout_s < NET_FOREVER / 1000 ? timeout_s * 1000 : NET_FOREVER;
+}
+
 /* ---- Connecting ---- */
 
 static enum err dial(struct link *l, const struct link_options *o)
@@ -184,7 +189,7 @@ enum err link_open(const struct link_options *o, struct link **out)
     enum err e;
 
     l->net.fd = -1;
-    l->timeout_ms = o->timeout_s > 0 && o->timeout_s < NET_FOREVER / 1000 ? o->timeout_s * 1000 : NET_FOREVER;
+    link_set_timeout(l, o->timeout_s);
     l->in.more = fill;
     l->in.context = l;
     if (o->socket != NULL)

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "tools/snapshot/client/identity.h"
+#include "tools/snapshot/client/master.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -97,7 +98,7 @@ static enum err node_revive(struct target *t, struct target_node *n)
     n->link = NULL;
     if (t->cluster)
         return identity_connect(&t->options, &n->peer, &n->link);
-    TRY(link_open(&t->options, &n->link));
+    TRY(master_connect(&t->options, &n->link));
     TRY(identity_confirm_server(n->link, &t->server));
     return send_select(t);
 }
@@ -148,7 +149,7 @@ enum err target_open(const struct link_options *o, struct target **out)
     enum err e;
 
     t->options = *o;
-    e = link_open(o, &seed);
+    e = master_connect(o, &seed);
     if (e == OK)
         e = nodes_in_cluster(seed, &t->cluster);
     if (e == OK && t->cluster) {

@@ -169,6 +169,8 @@ static void json_owner(const struct catalog *c, size_t owner)
     printf("    {\"id\": \"%s\", \"cluster\": %s, \"origin\": \"%s\", \"from\": ", o->id, o->cluster ? "true" : "false",
            origins[o->origin]);
     json_string(o->from != CATALOG_NONE ? c->owners[o->from].id : NULL);
+    printf(", \"group_id\": ");
+    json_string(o->group_id);
     printf(", \"address\": ");
     json_string(o->newest != NULL ? o->newest->manifest.nodes[0].address : NULL);
     ranges_find(c, owner, &ranges);

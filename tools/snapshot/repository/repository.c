@@ -284,6 +284,16 @@ enum err repository_read_small(const struct repository *r, const struct manifest
     return e == OK ? repository_decrypt(r, f->id, slice_of(bytes, (size_t)size), out) : e;
 }
 
+enum err repository_read_settings(const struct repository *r, const struct manifest_node *n, struct settings *out)
+{
+    struct buf text = {0};
+    enum err e = repository_read_small(r, n, SETTINGS_PATH, &text);
+
+    *out = e == OK ? settings_parse(buf_slice(&text)) : (struct settings){.known = false};
+    buf_free(&text);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 enum err repository_draft_begin(struct repository *r, struct repository_draft *out)
 {
     return r->medium->draft(r, out);

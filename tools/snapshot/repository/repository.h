@@ -14,6 +14,7 @@
 #include "persistence/s3/s3.h"
 #include "persistence/vfs.h"
 #include "tools/snapshot/repository/manifest.h"
+#include "tools/snapshot/repository/settings.h"
 
 enum repository_use {
     REPOSITORY_READ,
@@ -80,6 +81,8 @@ enum err repository_file_open(const struct repository *r, const struct repositor
 
 /* Appends a file of a node that has at most 16 KB, checked and decrypted. ERR_NOT_FOUND: the manifest does not list that path. */
 enum err repository_read_small(const struct repository *r, const struct manifest_node *n, const char *path, struct buf *out) WARN_UNUSED;
+/* They are zeroed if the backup does not record them. */
+enum err repository_read_settings(const struct repository *r, const struct manifest_node *n, struct settings *out) WARN_UNUSED;
 
 /* "files/<2>/<id>.<sum>", below the repository, and back. */
 enum { REPOSITORY_NAME_MAX = 80 };

@@ -5,6 +5,13 @@
 
 #include "base/num.h"
 
+static void text_take(char *to, size_t room, struct slice value)
+{
+    memset(to, 0, room);
+    for (size_t i = 0; i < value.size && i + 1 < room; i++)
+        to[i] = (char)(value.data[i] < ' ' ? '?' : value.data[i]);
+}
+
 static void line_take(struct settings *s, struct slice name, struct slice value)
 {
     uint64_t number;
@@ -14,6 +21,12 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
         s->known = s->synchronous || slice_is(value, "no");
     } else if (slice_is(name, "sync-min-copies") && num_parse_u64(value, &number)) {
         s->min_copies = number;
+    } else if (slice_is(name, "group-id")) {
+        text_take(s->group_id, sizeof s->group_id, value);
+        if (strspn(s->group_id, "0123456789abcdef") != sizeof s->group_id - 1)
+            s->group_id[0] = '\0';
+    } else if (slice_is(name, "group-name")) {
+        text_take(s->group_name, sizeof s->group_name, value);
     }
 }
 

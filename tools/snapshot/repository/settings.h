@@ -5,6 +5,8 @@
  *
  *   sync-replication yes|no
  *   sync-min-copies <number>
+ *   group-id <40 hex>          these two only in a replica group
+ *   group-name <name>
  */
 #ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_SETTINGS_H
 #define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_SETTINGS_H
@@ -13,10 +15,13 @@
 
 #define SETTINGS_PATH "log/settings"
 
+enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
+
 /* Zeroed: the backup does not record them. */
 struct settings {
     bool known, synchronous;
     uint64_t min_copies;
+    char group_id[SETTINGS_GROUP_ID_SIZE], group_name[SETTINGS_GROUP_NAME_SIZE]; /* "": not in a group */
 };
 
 struct settings settings_parse(struct slice text);

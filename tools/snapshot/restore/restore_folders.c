@@ -205,7 +205,7 @@ enum err restore_folders(const struct restore_folders *f)
         TRY(cluster_lay_out(&r));
         count = r.layout.count;
     } else if (f->replicas > 0) {
-        return err_set(ERR_INVALID, "--replicas is for a cluster, and backup %s is of a single server", f->plan->backup->name);
+        return err_set(ERR_INVALID, "--replicas is for a cluster, and backup %s is of a single server or a group", f->plan->backup->name);
     }
     progress_begin(&r.progress);
     if (f->node > count)

@@ -38,6 +38,11 @@ static const struct source *source_of(const struct restore_folders *f, size_t no
     return &f->plan->sources.all[node % f->plan->sources.count];
 }
 
+static bool is_of_group(const struct source *s)
+{
+    return s->settings.group_id[0] != '\0';
+}
+
 /* ---- Starting a node ---- */
 
 static void options_print(const struct restore_folders *f, const struct layout *l, size_t node, const char *dir)
@@ -51,9 +56,9 @@ static void options_print(const struct restore_folders *f, const struct layout *
         layout_server_options(l, node, &line);
     if (s->databases != DEFAULT_DATABASES)
         buf_append_format(&line, " --databases %" PRIu64, s->databases);
-    if (s->settings.synchronous)
+    if (s->settings.synchronous && !is_of_group(s))
         buf_append_str(&line, " --sync-replication yes");
-    if (s->settings.synchronous && s->settings.min_copies > 1)
+    if (s->settings.synchronous && !is_of_group(s) && s->settings.min_copies > 1)
         buf_append_format(&line, " --sync-min-copies %" PRIu64, s->settings.min_copies);
     buf_append_byte(&line, '\0');
     printf("%s", (const char *)line.data);
@@ -136,11 +141,28 @@ static void meet_print(const struct rejoin *r)
         printf("    redis-cli -h NEW-HOST -p NEW-PORT CLUSTER MEET IP PORT CLUSTER-PORT\n    redis-cli --cluster check IP:PORT\n");
 }
 
+/* The folder has the data but not the group's id, so it founds a new group and never joins the old one. */
+static void group_print(const struct restore_folders *f, const struct layout *l)
+{
+    printf(
+        "This is the data of the group %s. To found a new group with it, stop all nodes of the old one, and empty the data folders of\n"
+        "all other nodes, including witnesses. Start every node with the group's configuration file and group-bootstrap yes, and this\n"
+        "folder on a node that is not a witness:\n",
+        source_of(f, 0)->settings.group_name);
+    start_print(f, l, 0, f->dir);
+    printf("For a trial as a single server, without passwords, users, TLS and archiving,\nstart it with: ");
+    trial_print(f, l, 0, f->dir);
+}
+
 void steps_print_node(const struct restore_folders *f, const struct layout *l, size_t node)
 {
     bool is_shard = l->count > 0 && memchr(source_of(f, node)->slots, false, SLOTS) != NULL;
     bool must_meet = f->rejoin != NULL || (is_shard && (f->addresses == NULL || f->plan->sources.count == 1));
 
+    if (is_of_group(source_of(f, node))) {
+        group_print(f, l);
+        return;
+    }
     if (must_meet)
         forget_print(f, node);
     else if (l->count > 1)

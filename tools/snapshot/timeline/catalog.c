@@ -133,6 +133,8 @@ static enum err backup_read(struct catalog *c, struct catalog_backup *b)
     const struct manifest *m = &b->manifest;
 
     TRY(repository_load(c->repository, b->name, &b->manifest));
+    if (!m->cluster)
+        TRY(repository_read_settings(c->repository, &m->nodes[0], &b->settings));
     b->partial = is_partial(m);
     b->histories = xcalloc(m->count, sizeof *b->histories);
     for (size_t i = 0; i < m->count; i++) {
@@ -145,6 +147,8 @@ static enum err backup_read(struct catalog *c, struct catalog_backup *b)
         struct catalog_history *h = &c->histories[b->histories[i]];
 
         history_seen(h, m->time_ms, m->time_ms);
+        if (b->settings.group_id[0] != '\0')
+            h->group_id = b->settings.group_id;
         if (m->nodes[i].position > h->backed_up)
             h->backed_up = m->nodes[i].position;
     }
@@ -197,6 +201,8 @@ static enum err run_read(struct catalog *c, struct catalog_run *r)
     r->history = histories_add(c, &h, true);
     own = &c->histories[r->history];
     history_seen(own, r->noted ? r->notes.started_ms : r->run.reached_ms, r->run.reached_ms);
+    if (r->notes.group[0] != '\0')
+        own->group_id = r->notes.group;
     if (own->last_run == NULL || r->run.reached_ms >= own->last_run->run.reached_ms)
         own->last_run = r;
     return OK;
@@ -251,7 +257,7 @@ static enum err last_frame_time(const struct catalog *c, const struct catalog_ru
 }
 
 /*
- * Outside a cluster, a master cannot know that its replica has been promoted, so it declares even its downtime as archived. If it has
+ * A standalone master cannot know that its replica has been promoted, so it declares even its downtime as archived. If it has
  * stepped down and no successor's archive tells when that took over, it counts as the master only until its last write or ping.
  */
 static void replaced_runs_shorten(struct catalog *c)
@@ -259,8 +265,9 @@ static void replaced_runs_shorten(struct catalog *c)
     for (size_t i = 0; i < c->run_count; i++) {
         struct catalog_run *r = &c->runs[i];
         msec_t sure_ms = r->run.begun_ms;
+        bool is_standalone = r->notes.node[0] == '\0' && r->notes.group[0] == '\0';
 
-        r->shortened = r->notes.stepped_down && r->notes.node[0] == '\0' && !has_archived_successor(c, r->history);
+        r->shortened = r->notes.stepped_down && is_standalone && !has_archived_successor(c, r->history);
         if (!r->shortened)
             continue;
         if (last_frame_time(c, r, &sure_ms) == ERR_IO && c->log_damage == NULL) /* damage spoils only the restores that need the segment */

@@ -1,8 +1,8 @@
 /*
  * catalog.h - what a repository holds, read once: backups, archived runs, the tree of replication histories, and the owner of each.
  *
- * An owner is one server with its replicas, or one cluster. It stays the same through restarts, failovers and reshards. A restored copy is
- * another owner, and so is a promoted replica that ran beside its old master (owners.c).
+ * An owner is one server with its replicas, one group, or one cluster. It stays the same through restarts, failovers and reshards. A
+ * restored copy is another owner, and so is a promoted replica that ran beside its old master (owners.c).
  *
  * Damage does not stop the reading: it is recorded, and each command decides whether it can go on without the damaged part.
  */
@@ -26,6 +26,7 @@ struct catalog_history {
     bool wrote;                         /* it has writes that its parent lacks */
     lsn_t backed_up;                    /* the position of its latest backup */
     const struct catalog_run *last_run; /* NULL: none of it is archived */
+    const char *group_id;               /* of the replica group that wrote it; NULL: none */
 };
 
 struct catalog_run {
@@ -41,6 +42,7 @@ struct catalog_backup {
     char name[MANIFEST_NAME_MAX];
     char *damage; /* NULL: none. Otherwise what is wrong, and the fields below are not valid */
     struct manifest manifest;
+    struct settings settings; /* of a server or a group; zeroed for a cluster */
     size_t *histories; /* by node */
     size_t owner;
     bool partial; /* of one shard of a cluster that has more */
@@ -51,6 +53,7 @@ enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT };
 struct catalog_owner {
     char id[CATALOG_OWNER_ID_BYTES + 1];
     bool cluster;
+    const char *group_id; /* NULL: it is not a replica group, or no longer */
     bool wrote; /* false: it has only data that it took over from another owner */
     enum catalog_origin origin;
     size_t from;                         /* the owner that it was restored or split from; CATALOG_NONE: not known */

@@ -6,12 +6,15 @@
  *     (persistence/restored.h), or the two ran side by side. In doubt they are kept apart: that costs the operator an --owner, whereas a
  *     wrong guess would cost data.
  * (3) A node without slots has no data that a restore needs. It is added to a cluster last, so that it never connects two of them.
+ * (4) A replica group has one master at a time, so its histories belong together. The exception is one that lacks data which is in a
+ *     backup, as after SYNCSET RESET on an outdated copy.
  */
 #include "tools/snapshot/timeline/owners.h"
 
 #include "base/alloc.h"
 #include "persistence/frame.h"
 #include "persistence/restored.h"
+#include "tools/snapshot/client/master.h"
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/timeline/peers.h"
 
@@ -165,6 +168,11 @@ static lsn_t branch_of(const struct catalog *c, size_t a, size_t b)
     return of_a < of_b ? of_a : of_b;
 }
 
+static bool in_same_replica_group(const struct catalog_history *a, const struct catalog_history *b)
+{
+    return a->group_id != NULL && b->group_id != NULL && strcmp(a->group_id, b->group_id) == 0;
+}
+
 /*
  * In a failover the old master may live a little longer, but it takes no more writes and soon ends or steps down. It runs side by side with
  * the new one if it has data that the new one lacks in a backup, or if it goes on writing. Unless it has stepped down, it is enough
@@ -177,7 +185,7 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 
     if (old->backed_up > branch)
         return true;
-    if (old->seen_ms <= young->started_ms)
+    if (old->seen_ms <= young->started_ms || in_same_replica_group(old, young))
         return false;
     if (first_write(g, earlier, branch, young->started_ms) != 0)
         return true;
@@ -230,12 +238,24 @@ static bool is_cluster_failover(const struct catalog_history *old, const struct 
     return old->last_run != NULL && young->last_run != NULL && peers_knew(old->last_run, young->last_run->notes.node);
 }
 
+/* A history names only its last ancestors, so after many failovers between two backups only the id of their group relates them. */
+static void join_by_group_id(struct grouping *g, const size_t *order, size_t at)
+{
+    for (size_t i = at; i-- > 0;)
+        if (in_same_replica_group(&g->c->histories[order[i]], &g->c->histories[order[at]])) {
+            join(g, order[at], order[i]);
+            return;
+        }
+}
+
 static void join_successors(struct grouping *g, const size_t *order, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const struct catalog_history *young = &g->c->histories[order[i]];
         size_t before = predecessor_of(g, order, i);
 
+        if (before == CATALOG_NONE)
+            join_by_group_id(g, order, i);
         if (before == CATALOG_NONE || group_of(g, before) == group_of(g, order[i]))
             continue;
         if (!has_left_cluster(young) && !is_cluster_failover(&g->c->histories[before], young) && ran_side_by_side(g, before, order[i]))
@@ -273,6 +293,15 @@ static void owner_add(struct grouping *g, size_t first)
     c->histories[group_of(g, first)].owner = c->owner_count++;
 }
 
+/* A replica group is named after its own id, unless an earlier owner has that name. */
+static void owner_name_by_group(struct catalog *c, struct catalog_owner *o)
+{
+    for (const struct catalog_owner *earlier = c->owners; earlier < o; earlier++)
+        if (strncmp(earlier->id, o->group_id, CATALOG_OWNER_ID_BYTES) == 0)
+            return;
+    memcpy(o->id, o->group_id, CATALOG_OWNER_ID_BYTES);
+}
+
 static void owners_make(struct grouping *g, const size_t *order, size_t count)
 {
     struct catalog *c = g->c;
@@ -287,6 +316,7 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
         h->owner = c->histories[group_of(g, order[i])].owner;
         o = &c->owners[h->owner];
         o->cluster |= h->last_run != NULL && h->last_run->notes.node[0] != '\0';
+        o->group_id = h->group_id;
         o->wrote |= h->wrote;
         if (h->seen_ms > o->seen_ms)
             o->seen_ms = h->seen_ms;
@@ -297,6 +327,9 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
             c->owners[b->owner].newest = b;
             c->owners[b->owner].cluster = b->manifest.cluster;
         }
+    for (struct catalog_owner *o = c->owners; o < c->owners + c->owner_count; o++)
+        if (o->group_id != NULL)
+            owner_name_by_group(c, o);
 }
 
 enum err owners_assign(struct catalog *c)
@@ -331,8 +364,9 @@ const char *owners_describe(const struct catalog *c, size_t owner, char out[OWNE
     static const char *const origins[] = {"", ", restored from ", ", split off from "};
     const struct catalog_owner *o = &c->owners[owner];
     const char *from = o->from != CATALOG_NONE ? c->owners[o->from].id : "an earlier one";
+    const char *kind = o->group_id != NULL ? "group" : "server";
 
-    snprintf(out, OWNERS_TEXT_MAX, "%s %s%s%s%s", o->cluster ? "cluster" : "server", o->newest != NULL ? "at " : "without a backup",
+    snprintf(out, OWNERS_TEXT_MAX, "%s %s%s%s%s", o->cluster ? "cluster" : kind, o->newest != NULL ? "at " : "without a backup",
              o->newest != NULL ? o->newest->manifest.nodes[0].address : "", origins[o->origin], o->origin != CATALOG_ORIGINAL ? from : "");
     return out;
 }
@@ -356,9 +390,11 @@ static bool has_name(const struct catalog *c, size_t owner, const char *name)
         if (c->histories[i].owner == owner &&
             (strncmp(c->histories[i].replid, name, size) == 0 || strncmp(c->histories[root_since_reset(c, i)].replid, name, size) == 0))
             return true;
+    if (size >= CATALOG_OWNER_ID_BYTES && c->owners[owner].group_id != NULL && strncmp(c->owners[owner].group_id, name, size) == 0)
+        return true;
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
         for (size_t i = 0; b->owner == owner && i < b->manifest.count; i++)
-            if (strcmp(b->manifest.nodes[i].address, name) == 0)
+            if (strcmp(b->manifest.nodes[i].address, name) == 0 || (size > 0 && strcmp(b->settings.group_name, name) == 0))
                 return true;
     return false;
 }
@@ -417,7 +453,7 @@ enum err owners_of_node(const struct catalog *c, const struct link_options *node
     struct link *l;
     enum err e;
 
-    TRY(link_open(node, &l));
+    TRY(master_connect(node, &l));
     e = link_ask(l, &r, "INFO", "replication");
     link_close(l);
     TRY(e);

@@ -45,13 +45,8 @@ enum err sources_read_settings(struct sources *s, const struct repository *r)
     struct settings of_added = {.known = false};
 
     for (size_t i = 0; i < s->count; i++) {
-        struct buf text = {0};
-        enum err e = s->all[i].node != NULL ? repository_read_small(r, s->all[i].node, SETTINGS_PATH, &text) : ERR_NOT_FOUND;
-
-        s->all[i].settings = settings_parse(buf_slice(&text));
-        buf_free(&text);
-        if (e != OK && e != ERR_NOT_FOUND)
-            return e;
+        if (s->all[i].node != NULL)
+            TRY(repository_read_settings(r, s->all[i].node, &s->all[i].settings));
         if (s->all[i].settings.synchronous)
             of_added = s->all[i].settings;
     }
