@@ -117,6 +117,7 @@ static const struct {
     {"latencystats", "Latencystats", WITH_ALL, latencystats},
     {"cluster", "Cluster", BY_DEFAULT, info_cluster},
     {"group", "Group", BY_DEFAULT, NULL},
+    {"proxy", "Proxy", BY_DEFAULT, NULL},
     {"keyspace", "Keyspace", BY_DEFAULT, info_keyspace},
     {"archive", "Archive", BY_DEFAULT, NULL},
     {"backup", "Backup", BY_DEFAULT, NULL},
@@ -145,7 +146,9 @@ void info_text(struct node *n, const struct slice *wanted, size_t count, struct 
     size_t begin = out->size;
 
     for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
-        if (!is_wanted(i, wanted, count) || (strcmp(sections[i].name, "group") == 0 && !node_is_group(n)))
+        bool needs_group = strcmp(sections[i].name, "group") == 0 || strcmp(sections[i].name, "proxy") == 0;
+
+        if (!is_wanted(i, wanted, count) || (needs_group && !node_is_group(n)))
             continue;
         if (out->size > begin)
             buf_append_str(out, "\r\n");
