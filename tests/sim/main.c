@@ -12,6 +12,7 @@
  *     sim --sync --sick             disks hang or fill up, ports are blocked and processes crash in a loop, also in asynchronous shards
  *     sim --sync --new-masters      most faults are failovers, and the winner often loses its disk at once
  *     sim --sync --seeds 1..999     histories of synchronous shards; --plant takes a name here (sync/plants.c)
+ *     sim --group --seeds 1..999    histories of a replica group; it takes --sick, --new-masters and --plant as --sync does
  *     sim --creating --seeds 1..99  new clusters: how soon all nodes know the slots, the replicas and a failover
  *     sim --measure --seeds 1..999 [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS]
  *                                   how long the slots of a crashed master stay unserved
@@ -43,7 +44,7 @@ struct arguments {
     char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
-    bool failover, moving, creating, large, last_claim, last_copy, lost_election, sync, new_masters, all_cells;
+    bool failover, moving, creating, large, last_claim, last_copy, lost_election, sync, new_masters, all_cells, group;
     const struct plant *plant; /* of --sync */
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
     bool sick;                 /* of --sync */
@@ -70,8 +71,9 @@ struct totals {
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating | --measure |\n"
-                    "            --large | --last-claim | --last-copy | --lost-election | --zones | --lose minority|machine|zone]\n"
+    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating |\n"
+                    "            --measure | --group | --large | --last-claim | --last-copy | --lost-election | --zones |\n"
+                    "            --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -125,6 +127,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->keep_going = true;
         else if (strcmp(argv[i], "--zones") == 0)
             a->sync = a->zones = true;
+        else if (strcmp(argv[i], "--group") == 0)
+            a->sync = a->group = true;
         else if (strcmp(argv[i], "--creating") == 0)
             a->creating = true;
         else if (strcmp(argv[i], "--large") == 0)
@@ -153,7 +157,7 @@ static bool parse(struct arguments *a, int argc, char **argv)
     if (a->plant_name != NULL && a->plant == NULL && a->options.planted_bugs == 0)
         return false;
     a->failover |= a->outage != OUTAGE_NONE;
-    return a->options.nodes != 1 && a->last >= a->first &&
+    return !(a->group && (a->moving || a->zones)) && a->options.nodes != 1 && a->last >= a->first &&
            a->options.nodes <= (a->large || a->outage != OUTAGE_NONE ? WORLD_NODES_MAX : SIM_NODES_MAX);
 }
 
@@ -223,7 +227,7 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     static struct sync_result r;
 
     r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .moving = a->moving,
-                                            .new_masters = a->new_masters, .zones = a->zones,
+                                            .new_masters = a->new_masters, .zones = a->zones, .group = a->group,
                                             .sick = a->sick, .verbose = a->options.verbose});
     t->sync.faults += r.counts.faults;
     t->sync.replies += r.counts.replies;

@@ -17,7 +17,9 @@ void admin_command(struct scene *scene, unsigned node, enum cluster_command_type
     };
     struct world_reply reply;
 
-    if (!world_is_running(scene->world, node))
+    if (scene->grouping.on && type == CLUSTER_CMD_FAILOVER)
+        grouping_fail_over(scene, node);
+    if (scene->grouping.on || !world_is_running(scene->world, node))
         return;
     scene_log(scene, node, "CLUSTER %s %s", names[type], words);
     reply = world_command(scene->world, node, type, words);
@@ -172,6 +174,10 @@ void admin_turn(struct scene *scene)
         forget_one_that_is_gone, meet_one_that_is_unknown, empty_former_master, place, move_orphan, accept_loss,
     };
 
+    if (scene->grouping.on) {
+        grouping_turn(scene);
+        return;
+    }
     for (unsigned node = 0; node < scene->layout.nodes; node++)
         for (size_t i = 0; i < sizeof chores / sizeof *chores && world_is_running(scene->world, node); i++)
             chores[i](scene, node);

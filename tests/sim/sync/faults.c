@@ -6,7 +6,7 @@
 #include "admin.h"
 #include "scene.h"
 
-enum { FOLDERS_LOST_MAX = 1, NEW_MASTER_LIFE_MAX_MS = 800, FAILOVER_WEIGHT_FACTOR = 4 };
+enum { FOLDERS_LOST_MAX = 1, NEW_MASTER_LIFE_MAX_MS = 800, FAILOVER_WEIGHT_FACTOR = 4, GROUP_WIPE_FACTOR = 6 };
 
 static unsigned any_node(struct scene *scene)
 {
@@ -50,6 +50,8 @@ static void stall_disk(struct scene *scene, unsigned node)
 
 static bool may_lose(struct scene *scene, unsigned node, enum loss loss)
 {
+    if (scene->grouping.on && !grouping_may_lose(scene, node, loss))
+        return false;
     if (ledger_survives_loss(scene, node, loss))
         return true;
     scene->faults.doomed |= scene->faults.reckless;
@@ -80,7 +82,7 @@ static bool is_replaceable(const struct scene *scene, unsigned node)
 /* The node comes back with a new id, and the operator adds it to the cluster again. */
 static void lose_folder(struct scene *scene, unsigned node)
 {
-    if (!is_replaceable(scene, node) || !may_lose(scene, node, LOSS_OF_FOLDER))
+    if (!(scene->grouping.on || is_replaceable(scene, node)) || !may_lose(scene, node, LOSS_OF_FOLDER))
         return;
     scene_log(scene, node, "loses its whole folder");
     scene->faults.folders_lost++;
@@ -285,11 +287,13 @@ void faults_draw(struct scene *scene, bool new_masters)
         f->weights[i] = kinds[i].weight * factors[scene_below(scene, sizeof factors / sizeof *factors)] + (kinds[i].strike == crash);
         if (new_masters && (kinds[i].strike == force || kinds[i].strike == take_over))
             f->weights[i] += kinds[i].weight * FAILOVER_WEIGHT_FACTOR;
+        if (scene->grouping.on && kinds[i].strike == lose_folder)
+            f->weights[i] *= GROUP_WIPE_FACTOR;
         f->total_weight += f->weights[i];
     }
     f->one_in = 2 + (unsigned)scene_below(scene, 12);
     f->strike_one_in = scene_one_in(scene, 2) ? 0 : 2 + (unsigned)scene_below(scene, 6);
-    f->reckless = scene_one_in(scene, 10);
+    f->reckless = scene_one_in(scene, scene->grouping.on ? 3 : 10);
     f->aims_at_new_masters = new_masters;
 }
 

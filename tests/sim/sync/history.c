@@ -143,7 +143,7 @@ static struct world_options draw_world(struct scene *scene)
                               .replication = true,
                               .down_max_ms = 2 * scene->node_timeout_ms,
                               .clock_offset_max_ms = 400,
-                              .first_conf = first_conf,
+                              .first_conf = scene->grouping.on ? NULL : first_conf,
                               .configure = configure,
                               .verbose = scene->verbose};
 
@@ -176,7 +176,11 @@ static struct scene *scene_new(const struct sync_options *options)
     draw_settings(scene, options->new_masters ? 3 : scene->moving ? 2 : 1);
     if (options->zones)
         zones_draw_shape(scene);
+    if (options->group)
+        grouping_draw(scene, options->sick);
     draw_servers(scene);
+    if (options->group && !options->sick)
+        grouping_draw_data(scene);
     faults_draw(scene, options->new_masters);
     w = draw_world(scene);
     if (options->zones)
@@ -271,6 +275,8 @@ static const char *all_is_well(const struct scene *scene, msec_t since)
 {
     const char *text = all_serve(scene, since);
 
+    if (scene->grouping.on)
+        return grouping_is_complete(scene, since);
     for (unsigned shard = 0; shard < scene->layout.masters && text == NULL; shard++) {
         int master = scene_master_of(scene, shard);
 
@@ -308,18 +314,28 @@ void history_settle(struct scene *scene, const char *after)
     wait_for(scene, after, all_is_well);
 }
 
-/* With three voters or more, a synchronous shard that has a member to spare survives the death of any node. */
+/* With three witnesses or more, a synchronous shard that has a member to spare survives the death of any node. */
 static void lose_one_more(struct scene *scene)
 {
     unsigned node = (unsigned)scene_below(scene, scene->layout.nodes);
     int shard = scene_shard_of(scene, node), master = shard == NOBODY ? NOBODY : scene_master_of(scene, (unsigned)shard);
     const struct sync_view *view = master == NOBODY ? NULL : &scene->servers[master].p.view;
 
-    if (scene->layout.masters < 3 || view == NULL || view->state != SYNC_ON || view->record.member_count <= scene->min_copies)
+    if (view == NULL || view->state != SYNC_ON || view->record.witness_count < 3 || view->record.member_count <= scene->min_copies)
         return;
     scene_log(scene, node, "dies for good");
     world_lose(scene->world, node, scene_one_in(scene, 2) ? WORLD_KILLED : WORLD_POWERLESS);
     wait_for(scene, "the death of one node", all_serve);
+}
+
+/* A group must recover as long as one member is left, and before its nodes agree on the list. */
+static void recover_group(struct scene *scene)
+{
+    run_for(scene, 2 * scene->node_timeout_ms); /* records that are still on their way decide whether it needs a reset */
+    scene->faults.doomed = !grouping_rescue(scene) && (scene->faults.doomed || !scene->oracle.shards[0].guaranteed);
+    if (!scene->faults.doomed && !scene->grouping.hasty)
+        wait_for(scene, "the last fault, with differing lists", grouping_serves);
+    grouping_unify_lists(scene);
 }
 
 /* A stall leaves no trace in the log, so the verbose output ends with what every node believes. */
@@ -361,7 +377,10 @@ static void play_and_recover(struct scene *scene, const struct sync_options *opt
     }
     if (!scene->checker.failed)
         faults_end(scene);
-    if (scene->faults.doomed || options->plant != NULL) { /* a planted bug must break safety; a stall does not count */
+    if (!scene->checker.failed && options->group)
+        recover_group(scene);
+    /* A planted bug must break safety, and a stall does not count. Only the rules of groups include some that prevent stalls. */
+    if (scene->faults.doomed || (options->plant != NULL && options->plant->group_bugs == 0)) {
         run_for(scene, 4 * scene->node_timeout_ms + STARTUP_DELAY_MS);
     } else {
         result->settled_ms = wait_for(scene, "the last fault", all_is_well);

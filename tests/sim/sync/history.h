@@ -17,6 +17,7 @@ struct sync_options {
     uint64_t seed;
     unsigned seconds;          /* of faults; 0: drawn from the seed */
     const struct plant *plant; /* NULL: none */
+    bool group;                /* the nodes form a replica group (grouping.h) */
     bool moving;               /* slots move between the shards (mover.h) */
     bool zones;                /* zones are lost one after another, without random faults (zones.h) */
     bool new_masters;          /* the faults aim at masters that have just been promoted (faults.h) */

@@ -217,6 +217,8 @@ void oracle_record(struct scene *scene, unsigned node, const struct sync_record 
 {
     struct version end = version_of(record);
 
+    if (scene->grouping.on)
+        grouping_on_record(scene, node, record);
     if (record->mark != SYNC_OFF || list_has(&scene->oracle.ends, end, is_same))
         return;
     list_add(&scene->oracle.ends, end);

@@ -3,7 +3,7 @@
  */
 #include "plants.h"
 
-#include "cluster/model/step.h"
+#include "cluster/group/group.h"
 #include "cluster/sync/sync.h"
 
 #include <string.h>
@@ -50,6 +50,11 @@ static const struct plant plants[] = {
     {"query_not_binding", .server_bug = SERVER_BUG_QUERY_NOT_BINDING},
     {"done_early", .server_bug = SERVER_BUG_DONE_EARLY},
     {"slots_by_map", .server_bug = SERVER_BUG_SLOTS_BY_MAP},
+    {"majority_founds", .group_bugs = GROUP_BUG_MAJORITY_FOUNDS},
+    {"first_founds", .group_bugs = GROUP_BUG_FIRST_FOUNDS},
+    {"empty_members", .group_bugs = GROUP_BUG_EMPTY_MEMBERS},
+    {"wiped_stays", .group_bugs = GROUP_BUG_WIPED_STAYS},
+    {"listed_only", .group_bugs = GROUP_BUG_LISTED_ONLY},
 };
 
 const struct plant *plant_named(const char *name)

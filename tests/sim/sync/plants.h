@@ -30,6 +30,7 @@ enum server_bug {
 
 struct plant {
     const char *name;
+    unsigned group_bugs; /* GROUP_BUG_*; only with --group */
     enum server_bug server_bug;
     unsigned core_bugs;
     unsigned cluster_bugs; /* CLUSTER_BUG_*; only with --sick */

@@ -7,6 +7,7 @@
 #include "../checker.h"
 #include "../layout.h"
 #include "faults.h"
+#include "grouping.h"
 #include "history.h"
 #include "ledger.h"
 #include "oracle.h"
@@ -36,6 +37,7 @@ struct scene {
 
     struct server servers[SCENE_NODES_MAX];
     struct wire wire;
+    struct grouping grouping;
     struct oracle oracle;
     struct record_ledger ledger;
     struct faults faults;

@@ -72,6 +72,8 @@ void server_configure(struct server *s, struct cluster_options *options)
     options->config.sync_replication = s->sync_replication;
     options->config.sync_min_copies = (int)scene->min_copies;
     options->config.replica_no_failover = s->no_failover;
+    if (scene->grouping.on)
+        grouping_configure(s, options);
     options->config.require_full_coverage = scene->full_coverage;
     options->config.allow_reads_when_down = scene->reads_when_down;
     if (scene->patience_ms != 0)
