@@ -12,6 +12,7 @@ SYNC_PLANTS = ("replica_unsynced master_unsynced any_replica ack_any_term read_u
                "witness_forgets no_copy_id off_at_once").split()
 SICK_PLANTS = "no_proof no_hold_down no_fence needs_disk one_observer sick_drops restarts_ignored".split()
 SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
+GROUP_PLANTS = "majority_founds first_founds empty_members wiped_stays listed_only".split()
 
 # The search for a planted bug stops at the first history that shows it. For these rare ones it starts at a seed that is known to do so.
 # If a change of the simulator makes that untrue, the search merely takes longer.
@@ -25,6 +26,7 @@ RANGES = [
     ("simulated slot moves between synchronous shards lose no write", "--sync --moving", 30, 300),
     ("simulated synchronous shards lose no write and serve no stale read", "--sync", 100, 1000),
     ("simulated sick masters are replaced in time, and no others", "--sync --sick", 200, 1000),
+    ("a simulated replica group loses no write, and recovers from wipes and changes of its list", "--group", 60, 300),
     ("the simulated cluster keeps its promises", "", 50, 300),
     ("a simulated new cluster agrees in time", "--creating", 50, 1000),
     ("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),
@@ -77,12 +79,14 @@ EXTENDED = [
     *_planted("--failover", 1200, [16, 32, 64, 128, 256, 512]),
     # Bug 2048 does no harm here, because a claim that is cut off stays unconfirmed and yields; test_claim.c has it.
     *_planted("--moving", 1200, [1024, 4096, 8192, 16384, 32768, 65536, 131072, 524288]),
+    *_planted("--group", 2000, GROUP_PLANTS),
     *_planted("--last-copy", 2000, [1, 2, 4]),
     *_planted("--sync", 10000, SYNC_PLANTS),
     *_planted("--sync --sick", 10000, SICK_PLANTS),
     *_planted("--sync --moving", 10000, SYNC_MOVING_PLANTS),
 ]
-SANITIZED = [("the simulated cluster is clean under the address sanitizer", "--seeds 1..20")]
+SANITIZED = [("the simulated cluster is clean under the address sanitizer", "--seeds 1..20"),
+             ("a simulated replica group is clean under the address sanitizer", "--group --seeds 1..10")]
 QUICK = [
     ("simulated failovers keep their promises over 300 seeds", "--failover --seeds 1..300"),
     ("simulated slot migrations keep their promises over 50 seeds", "--moving --seeds 601..650"),
