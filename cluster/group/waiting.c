@@ -151,16 +151,16 @@ static void explain_outage(const struct cluster *c, const struct group_report *r
 
 static void explain_mistake(const struct cluster *c, const struct contact *k, struct buf *out)
 {
-    explain(c, founding_mismatch(c, k), out);
-    if (out->size > 0 || k->state != CONTACT_ANSWERS)
-        return;
-    if ((k->hello.flags & HELLO_HAS_DATA) != 0)
-        explain(c, (struct obstacle){.kind = OBSTACLE_HAS_DATA, .at = k}, out);
-    else if (k->hello.kind == GROUP_KIND_NEW)
-        return;
-    else if (!group_includes(c, &k->hello))
+    bool answers = k->state == CONTACT_ANSWERS, has_joined = answers && k->hello.kind != GROUP_KIND_NEW;
+    struct obstacle mismatch = founding_mismatch(c, k);
+
+    if (has_joined && !group_includes(c, &k->hello) && mismatch.kind != OBSTACLE_NAME)
         buf_append_format(out, "%s is in group-nodes, but it belongs to another group with the same name.", NAME(&k->address));
-    else if (k->address.witness != (k->hello.kind == GROUP_KIND_WITNESS))
+    else if (mismatch.kind != OBSTACLE_NONE)
+        explain(c, mismatch, out);
+    else if (answers && (k->hello.flags & HELLO_HAS_DATA) != 0)
+        explain(c, (struct obstacle){.kind = OBSTACLE_HAS_DATA, .at = k}, out);
+    else if (has_joined && k->address.witness != (k->hello.kind == GROUP_KIND_WITNESS))
         buf_append_format(out, "%s has joined as a %s, which does not match group-witnesses. Empty its directory to let it join again.",
                           NAME(&k->address), k->address.witness ? "data node" : "witness");
 }
