@@ -36,6 +36,7 @@ room(cluster
         group/group.c
         group/group_step.c
         group/hello.c
+        group/identity.c
         group/membership.c
         group/switchover.c
         group/waiting.c

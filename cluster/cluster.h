@@ -33,7 +33,7 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
 
 /* ---- For the driver ------------------------------------------------------------------------------------------- */
 
-/* This node's id, 40 characters and a terminator; borrowed, changes with RESET HARD only. */
+/* This node's id, 40 characters and a terminator; borrowed, changes with RESET HARD, and in a copy of a group's node. */
 const char *cluster_my_id(const struct cluster *c);
 
 /* The master has answered, at the address of the last CLUSTER_REPLICATE, a PING that was sent after the probe was first reported. */

@@ -61,7 +61,8 @@ const struct hello *contact_hello_of(const struct cluster *c, const struct node 
 /* A copy of this node's directory has the same node id, so only the run identifies this process. */
 bool contact_leads_to(const struct cluster *c, const struct contact *k, const struct node *n)
 {
-    return k != NULL && k->state == CONTACT_ANSWERS && strcmp(k->id, n->id) == 0 && (n != c->myself || k->hello.run == c->group->hello.run);
+    return k != NULL && k->state == CONTACT_ANSWERS && strcmp(k->id, n->id) == 0 &&
+           (n == c->myself) == (k->hello.run == c->group->hello.run);
 }
 
 bool contact_is_listed(const struct cluster *c, const struct node *n)

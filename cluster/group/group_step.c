@@ -15,6 +15,7 @@
 #include "cluster/failover/diagnosis.h"
 #include "cluster/group/contact.h"
 #include "cluster/group/founding.h"
+#include "cluster/group/identity.h"
 #include "cluster/group/membership.h"
 #include "cluster/group/switchover.h"
 #include "cluster/group/waiting.h"
@@ -134,7 +135,7 @@ bool group_takes_message(struct cluster *c, struct link *l, const struct codec_h
         return true;
     }
     if (header->type == CODEC_MFSTART)
-        return !switchover_accepts_start(c);
+        return !switchover_accepts_start(c, sender);
     return header->type == CODEC_MEET || header->type == CODEC_UPDATE || header->type == CODEC_AUTH_REQUEST;
 }
 
@@ -167,9 +168,12 @@ void group_run(struct cluster *c, enum cluster_event_type type)
 {
     struct group_core *g = c->group;
 
+    if (type == CLUSTER_EVENT_START)
+        identity_begin_check(c);
     if (type == CLUSTER_EVENT_START || type == CLUSTER_EVENT_CONFIG)
         read_list(c);
     if (g->review_due || type == CLUSTER_EVENT_TICK || record_is_new(c)) {
+        identity_review(c);
         if (g->kind == GROUP_KIND_NEW)
             founding_run(c);
         for (unsigned i = 0; i < g->contact_count; i++)

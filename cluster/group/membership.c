@@ -89,6 +89,8 @@ static void review_contact(struct cluster *c, const struct contact *k)
     const struct contact *present = n != NULL ? contact_of(c, n) : NULL;
     char text[GROUP_ADDRESS_TEXT_SIZE];
 
+    if (n == c->myself && c->group->check_until != 0)
+        return;
     if (k->state != CONTACT_SILENT && former != NULL && former != n) {
         action_log(c, LOG_NOTICE, "Node %s is no longer at %s, where another node answers", former->id,
                    group_address_text(&k->address, text));

@@ -92,10 +92,13 @@ const char *switchover_command(struct cluster *c, const struct group_failover *c
     return NULL;
 }
 
-bool switchover_accepts_start(struct cluster *c)
+bool switchover_accepts_start(struct cluster *c, const struct node *sender)
 {
     bool withdrawn = c->group->switchover.withdrawn;
 
+    /* A master asks only while it holds no writes, so this replica would wait in vain for the pause of an earlier request. */
+    if (sender == c->myself->master && !c->failover->manual.may_start)
+        manual_reset(c);
     c->group->switchover.withdrawn = false;
     return !withdrawn || c->failover->stepdown.leaving || node_sickness(c->myself) != 0;
 }

@@ -15,7 +15,7 @@ void switchover_tick(struct cluster *c);
 bool switchover_is_running(const struct cluster *c);
 
 /* MFSTART has arrived. Returns false if it answers a FAILOVER that has been aborted or has timed out. */
-bool switchover_accepts_start(struct cluster *c);
+bool switchover_accepts_start(struct cluster *c, const struct node *sender);
 
 /* Returns the error for SYNCSET RESET on this node, or NULL if it may go ahead. */
 const char *switchover_refuses_reset(struct cluster *c);
