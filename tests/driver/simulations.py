@@ -27,6 +27,7 @@ RANGES = [
     ("simulated synchronous shards lose no write and serve no stale read", "--sync", 100, 1000),
     ("simulated sick masters are replaced in time, and no others", "--sync --sick", 200, 1000),
     ("a simulated replica group loses no write, and recovers from wipes and changes of its list", "--group", 60, 300),
+    ("a simulated replica group replaces a sick master", "--group --sick", 20, 60),
     ("the simulated cluster keeps its promises", "", 50, 300),
     ("a simulated new cluster agrees in time", "--creating", 50, 1000),
     ("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),

@@ -1,6 +1,6 @@
 /*
  * fuzz_nodes_conf.c - any text as nodes.conf: it loads or is refused, and what loads prints to a text that loads to the
- * same lines.
+ * same lines. A text that a cluster refuses is tried as that of a replica group, which must also start from it.
  */
 #include "base/check.h"
 #include "cluster/cluster.h"
@@ -17,6 +17,11 @@ static struct cluster *load(struct slice text)
     struct cluster *c = NULL;
 
     cluster_config_default(&options.config);
+    if (cluster_new(&options, &c) == OK)
+        return c;
+    options.replication = true;
+    options.config.group = (struct group_config){.name = "fuzz"};
+    check(group_config_parse("a:7000 b:7000 c:7000", "", &options.config.group) == OK);
     return cluster_new(&options, &c) == OK ? c : NULL;
 }
 
@@ -54,6 +59,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(sorted_lines(&b, b_lines, 4096) == count);
     for (size_t i = 0; i < count; i++)
         check(strcmp(a_lines[i], b_lines[i]) == 0);
+    if (cluster_is_group(first)) {
+        cluster_step(first, &(struct cluster_event){.type = CLUSTER_EVENT_START}, 1000);
+        cluster_step(first, &(struct cluster_event){.type = CLUSTER_EVENT_TICK}, 1100);
+    }
     buf_free(&a);
     buf_free(&b);
     cluster_free(first);
