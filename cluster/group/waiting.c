@@ -53,6 +53,7 @@ static void explain(const struct cluster *c, struct obstacle o, struct buf *out)
     case OBSTACLE_SILENT:
         buf_append_str(out, "Founding a group needs every node of group-nodes.");
         name_silent(c, out);
+        buf_append_str(out, " If such a node is running, check its bind, its firewall, and that tls-cluster is the same on all nodes.");
         break;
     case OBSTACLE_NOT_A_GROUP:
         buf_append_format(out, "%s is in group-nodes, but it has cluster-enabled instead of group-name.", at);
@@ -174,7 +175,8 @@ static void explain_node(const struct cluster *c, const struct group_report_node
     else if (!n->reachable)
         buf_append_format(out, "%s is not reachable.", NAME(n->address));
     else if (!n->witness && !n->serves && !node_is(node_find(c, n->id), NODE_NOFAILOVER))
-        buf_append_format(out, "%s is not in sync with the master yet.", NAME(n->address));
+        buf_append_format(out, "%s is not in sync with the master yet. If this lasts, see master_link_last_error in its INFO.",
+                          NAME(n->address));
 }
 
 static void explain_group(const struct cluster *c, struct buf *out)
