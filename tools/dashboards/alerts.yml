@@ -12,6 +12,22 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           runbook: docs/monitoring.md#cairnnodedown
 
+      - alert: CairnNodeSick
+        # A full disk and damage have alerts of their own.
+        expr: cairn_health_cause{cause!~"disk_full|damaged"} == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is sick: {{ $labels.cause }}"
+          runbook: docs/monitoring.md#cairnnodesick
+
+      - alert: CairnStallsRecur
+        expr: increase(cairn_health_stalls_total[1h]) >= 2
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk or the workers of {{ $labels.instance }} keep stalling"
+          runbook: docs/monitoring.md#cairnstallsrecur
+
       - alert: CairnClusterDown
         expr: cairn_cluster_state == 0 unless on (cluster, instance) redis_up == 0
         for: 30s

@@ -87,6 +87,14 @@ CLUSTER = [
               {"": or_zero(f'sum(cairn_keys{{{C}}} * on (instance) group_left () cairn_node_info{{{C}, role="master"}})')},
               "On the masters that answer.", "stat", width=3),
     ]),
+    Row("Sick nodes", [
+        Panel("Sick nodes by cause", "short", {"{{cause}}": f"sum by (cause) (cairn_health_cause{{{C}}})"},
+              "A sick master is replaced if it has a healthy replica. A stalled node is missing from the panels of other rows."),
+        Panel("Longest wait for the disk or a worker", "s", {"{{instance}}": f"cairn_health_wait_seconds{{{C}}}"},
+              "A node is stalled when this reaches health-timeout."),
+        Panel("Disk probe", "s", {"{{instance}}": f"cairn_health_probe_seconds{{{C}}}"},
+              "The slowest of a small write, sync and read. Above a quarter of health-timeout, a replica replaces no sick master."),
+    ]),
     Row("Load", [
         Panel("Commands", "ops", {"{{instance}}": f"sum by (instance) (rate(cairn_commands_total{{{C}}}[{R}]))"}),
         Panel("Duration of commands, 99 %", "s",

@@ -41,6 +41,13 @@ def _() -> None:
     expect("CairnSinglePointOfFailure", {**risk, 'cairn_node_info{role="slave"}': "1x45"}, {25: False})
 
 
+@test("alerts fire for a sick node unless its cause has another alert, and for stalls that recur")
+def _() -> None:
+    expect("CairnNodeSick", {'cairn_health_cause{cause="log_stalled"}': "0x10 1x10 0x10"}, {9: False, 14: True, 25: False})
+    expect("CairnNodeSick", {'cairn_health_cause{cause="disk_full"}': "1x20"}, {14: False})
+    expect("CairnStallsRecur", {"cairn_health_stalls_total": "0x70 1x20 2x90"}, {85: False, 95: True, 170: False})
+
+
 @test("the alerts about synchronous replication fire only for masters in that mode")
 def _() -> None:
     master = {'cairn_node_info{role="master"}': "1x40"}

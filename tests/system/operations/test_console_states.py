@@ -104,6 +104,17 @@ def _() -> None:
         has_no_figures(page, cluster.nodes[1])
 
 
+@test("the console shows a sick node with its cause, and its recovery", seconds=200)
+def _() -> None:
+    needs_browser()
+    with Server(**http.with_port(disk_free_min="1000000gb")) as node, Browser() as browser:
+        browser.open(node)
+        page = browser.wait("the event", lambda page: "The node is sick: disk_full." in events(page))
+        equal((page["severity"], page["nodes"][0]["State"].split("\n")), ("bad", ["sick", "disk full"]))
+        must(node, "CONFIG", "SET", "disk-free-min", 0)
+        browser.wait("the recovery", lambda page: page["severity"] == "good" and "The node is healthy again." in events(page))
+
+
 @test("the console says so when it lacks a permission, and shows everything to a user who has it", seconds=200)
 def _() -> None:
     needs_browser()
