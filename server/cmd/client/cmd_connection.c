@@ -114,7 +114,7 @@ static enum err hello_reply(struct call *c)
     (void)reply_bulk_str(c, "mode");
     (void)reply_bulk_str(c, node_is_cluster(c->node) ? "cluster" : "standalone");
     (void)reply_bulk_str(c, "role");
-    (void)reply_bulk_str(c, node_is_replica(c->node) ? "replica" : "master");
+    (void)reply_bulk_str(c, node_is_replica(c->node) ? "replica" : node_is_witness(c->node) ? "witness" : "master");
     (void)reply_bulk_str(c, "modules");
     TRY(modules_reply(c));
     if (zone[0] == '\0')

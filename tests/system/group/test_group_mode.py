@@ -3,7 +3,7 @@ import contextlib
 
 from harness import certificates
 from harness.group import Group
-from harness.in_sync import Appender, ask, impatient, wait_field
+from harness.in_sync import Appender, ask, wait_field
 from harness.resp import plain
 from harness.runner import equal, test, true
 from harness.server import PATIENCE, Server, free_port, redis, wait_until
@@ -86,21 +86,23 @@ def _() -> None:
         equal(group.wait_healthy(), master)
 
 
-@test("a witness refuses data, and lets the last data node take over")
+@test("a witness lets the last data node take over, and neither it nor a replica without its first sync shows empty data")
 def _() -> None:
     with Group(witnesses=1) as group:
         master, replica, witness = group.master(), group.replicas()[0], group.nodes[-1]
         for command in ("GET a", "SET a 1", "DBSIZE", "SCAN 0", "FLUSHALL", "EVAL return 0", "FUNCTION FLUSH", "PUBLISH a b", "SUBSCRIBE a",
-                        "PSYNC ? -1", "SYNC"):
+                        "PSYNC ? -1", "SYNC", "BGSAVE", "SNAPSHOT BEGIN"):
             refuses(witness, command, "-MASTERDOWN This node is a witness")
         equal((ask(witness, "PING"), witness.state()["role"]), ("PONG", "witness"))
         equal(ask(master, "SET", "a", 1), "OK")
         master.kill()
-        with impatient(replica):
-            group.master([replica])
-            wait_field(replica, "sync_members", 1)
+        group.master([replica])
         equal(ask(replica, "INCR", "a"), "2")
         equal(witness.info("keyspace"), {})
+        master.wipe()
+        master.restart(kill=True, masteruser="unknown", masterauth="wrong")
+        wait_field(master, "role", "slave")
+        refuses(master, "GET a", "-MASTERDOWN")
 
 
 @test("a master that loses its majority closes its clients and refuses new ones until the others are back")
@@ -120,6 +122,22 @@ def _() -> None:
         for node in group.others(master):
             node.resume()
         equal(ask(group.wait_healthy(), "INCR", "a"), "1")
+
+
+@test("a large key that has just been renamed or moved survives a planned failover and a crash")
+def _() -> None:
+    with Group() as group:
+        master = group.master()
+        with master.connect() as c:
+            c.pipeline([("SADD", "a", *range(first, first + 1000)) for first in range(0, 30000, 1000)])
+            equal([kind for kind, _ in c.pipeline([("RENAME", "a", "b"), ("MOVE", "b", 3), ("FAILOVER", "TIMEOUT", 60000)])], list("+:+"))
+        master = group.master(group.others(master))
+        with master.connect() as c:
+            equal([kind for kind, _ in c.pipeline([("SELECT", 3), ("MOVE", "b", 4), ("SWAPDB", 4, 5)])], list("+:+"))
+        master.kill()
+        with group.master().connect() as c:
+            c.must("SELECT", 5)
+            equal(sorted(map(int, c.must("SMEMBERS", "b"))), list(range(30000)))
 
 
 @test("Redis and Cairn servers outside the group follow its master, and no write waits for them")
