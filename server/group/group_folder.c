@@ -68,11 +68,21 @@ enum err group_folder_enter(struct node *n)
     return e;
 }
 
+static enum err remove_file(const char *dir, const char *name)
+{
+    struct vfs *vfs = vfs_posix();
+    char path[VFS_PATH_MAX];
+    enum err e;
+
+    vfs_path(path, dir, name);
+    e = vfs->unlink(vfs->context, path);
+    return e == OK || e == ERR_NOT_FOUND ? vfs->sync_dir(vfs->context, dir) : e;
+}
+
 enum err group_folder_leave(struct node *n)
 {
     struct control *control = wal_control(node_wal(n));
-    struct vfs *vfs = vfs_posix();
-    char path[VFS_PATH_MAX];
+    struct control_state *state;
     uint64_t random;
     bool is_marked;
 
@@ -80,10 +90,12 @@ enum err group_folder_leave(struct node *n)
     if (!is_marked)
         return OK;
     check(getrandom(&random, sizeof random, 0) == sizeof random);
-    control_edit(control)->copy_id = control_id_of(random);
+    state = control_edit(control);
+    state->copy_id = control_id_of(random);
+    state->needs_syncset = false;
     TRY(control_commit(control));
-    vfs_path(path, node_dir(n), MARK_FILE);
-    TRY(vfs->unlink(vfs->context, path));
+    TRY(remove_file(node_dir(n), "syncset")); /* of a synchronous pair from before the group, whose members would never return */
+    TRY(remove_file(node_dir(n), MARK_FILE));
     log_event(LOG_WARNING, "group_left: this data directory no longer belongs to a replica group");
-    return vfs->sync_dir(vfs->context, node_dir(n));
+    return OK;
 }

@@ -134,8 +134,9 @@ def _() -> None:
 
 @test("the directory of a group starts alone only without nodes.conf, and its changes never reach the group when it is put back")
 def _() -> None:
-    with Group() as group:
-        node = group.master()
+    with Group(start=False) as group:
+        run_standalone(group.nodes[0], ("CONFIG", "SET", "sync-replication", "yes"))
+        node = group.start()
         equal(ask(node, "SET", "a", "of the group"), "OK")
         for each in group.nodes:
             each.kill()
