@@ -3,7 +3,8 @@
  */
 #include "server/conf/group_directives.h"
 
-#include "cluster/model/group_config.h"
+#include "base/log.h"
+#include "cluster/model/step.h"
 #include "server/conf/config_priv.h"
 #include "server/conf/shape.h"
 
@@ -123,11 +124,33 @@ static enum err check_can_join(struct config *c)
     if (is_changed(c, "requirepass") && !is_changed(c, "masterauth"))
         return err_set(ERR_INVALID, "requirepass needs masterauth in a replica group, because the nodes log in to each other");
     TRY(group_directives_parse(c, &group));
+    if (!is_changed(c, "cluster-port") && config_int(c, tls ? "tls-port" : "port") > UINT16_MAX - CLUSTER_PORT_INCREMENT)
+        return err_set(ERR_INVALID, "the bus cannot use %s plus %d. Choose a lower port, or set cluster-port", tls ? "tls-port" : "port",
+                       CLUSTER_PORT_INCREMENT);
     for (size_t i = 0; i < group.node_count; i++)
         if (group.nodes[i].port == config_int(c, directive))
             return OK;
     return err_set(ERR_INVALID, "group-nodes does not list this node: no entry has its %s, %d (tls-cluster is %s)", directive,
                    (int)config_int(c, directive), tls ? "yes" : "no");
+}
+
+/* These come along in the files of former cluster nodes and of servers that Sentinel watched, so they do not stop a start. */
+static const char *const without_effect[] = {
+    "replica-priority",
+    "cluster-announce-hostname",
+    "cluster-announce-client-ipv4",
+    "cluster-announce-client-ipv6",
+    "cluster-announce-client-port",
+    "cluster-announce-client-tls-port",
+    "cluster-preferred-endpoint-type",
+    "cluster-allow-reads-when-down",
+};
+
+void group_directives_report(struct config *c, const char *directive)
+{
+    for (size_t i = 0; i < sizeof without_effect / sizeof *without_effect; i++)
+        if (strcmp(directive, without_effect[i]) == 0 && group_directives_enabled(c) && is_changed(c, directive))
+            log_event(LOG_WARNING, "%s has no effect in a replica group", directive);
 }
 
 /* ---- Defaults ---- */

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "server/conf/group_directives.h"
 
 void config_note(struct config *c, const char *format, ...)
 {
@@ -54,6 +55,7 @@ void config_report_idle(struct config *c, size_t option)
     struct buf text = {0};
 
     report_idle_words(c, o);
+    group_directives_report(c, o->name);
     if ((o->flags & OPTION_IDLE) == 0 || config_is_default(c, option))
         return;
     config_text(c, option, &text);

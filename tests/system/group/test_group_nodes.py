@@ -46,9 +46,11 @@ def _() -> None:
         (f"{group} --sync-replication no", "sync-replication"), (f"{group} --sync-min-copies 4", "sync-min-copies"),
         (f"{group} --requirepass secret", "masterauth"), (f"{group} --port {other}", "does not list this node"),
         (f"{group} --tls-replication yes", "tls-port"), (f"{group} --tls-port {other} --tls-proxy-port {free_port()}", "tls-replication"),
+        (f"{group} --port 60000", "cluster-port"),
     ]:
         refuses_to_start(f"{base} {words}".split(), *parts)
-    equal(subprocess.run([SUBJECT, "--check-config", *f"{base} {group}".split()], capture_output=True).returncode, 0)
+    done = subprocess.run([SUBJECT, "--check-config", *f"{base} {group} --replica-priority 0".split()], capture_output=True, text=True)
+    true(done.returncode == 0 and "replica-priority has no effect" in done.stdout + done.stderr, done.stdout + done.stderr)
 
 
 @test("the defaults of a group follow its list, and CONFIG REWRITE saves only what the operator has set")
