@@ -290,11 +290,12 @@ STORAGE = [
 ]
 
 GROUP_MASTER = f'on (instance) cairn_group_info{{{C}, role="master"}}'
+GROUP_STALLED = f'max by (cluster) (cairn_sync_state{{{C}, state="stalled"}} * on (cluster, instance) cairn_group_state{{{C}}})'
 
 GROUP = [
     Row("Now", [
-        Panel("Group", "short", {"": f"min(max by (cluster) (cairn_group_state{{{C}}}))"}, "Whether a master is serving.", "stat",
-              UP_DOWN, 4),
+        Panel("Group", "short", {"": f"min(max by (cluster) (cairn_group_state{{{C}}}) * (1 - {GROUP_STALLED}))"},
+              "Whether the group has a master that can commit.", "stat", UP_DOWN, 4),
         Panel("All nodes in place", "short", {"": f"min(cairn_group_complete{{{C}}})"}, "INFO group says what the group is waiting for.",
               "stat", {0: ("waiting", "orange"), 1: ("yes", "green")}, 4),
         Panel("Nodes above a majority", "short",

@@ -61,7 +61,8 @@ const SENTENCES = [
 /** @param {string} logged @param {Cluster} cluster */
 function reword(logged, cluster) {
     const [pattern, sentence, severity] = SENTENCES.find(([p]) => p.test(logged)) ?? [/^/, "", ""];
-    return {text: logged.replace(pattern, sentence).replace(/\b[0-9a-f]{40}\b/g, (id) => cluster.node(id)?.address ?? id), severity};
+    const wording = cluster.group.size > 0 ? sentence.replace(/^The (cluster|shard)/, "The group") : sentence;
+    return {text: logged.replace(pattern, wording).replace(/\b[0-9a-f]{40}\b/g, (id) => cluster.node(id)?.address ?? id), severity};
 }
 
 export class Events {

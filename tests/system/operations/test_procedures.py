@@ -1,4 +1,4 @@
-"""The manual's procedures work as they are written. Each test builds the cluster of docs/production.md, or a group, and follows pages on it."""
+"""The manual's procedures work as they are written. Each test builds the manual's cluster or group, and follows pages on it."""
 from harness import manual
 from harness.procedures import Site, blocks, section
 from harness.runner import equal, skip, test
