@@ -7,6 +7,7 @@
  */
 #include "cluster/failover/diagnosis.h"
 
+#include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/port_check.h"
@@ -180,7 +181,16 @@ static void count_restart(struct cluster *c, struct node *n)
         if (h->restarts++ == 0)
             h->first_restart = c->now;
     }
-    diagnosis_notify(c, n); /* its run may be too short to wait for the next PING */
+}
+
+/* A PING to a former process of n is never answered, and says nothing about this node's ability to dial. */
+static void renew_link(struct cluster *c, struct node *n)
+{
+    if (n->health.note.sent == 0 || n->ping_sent == 0)
+        return;
+    c->failover->diagnosis.unanswered_since = 0;
+    if (n->out != NULL && (!n->out->connected || n->out->pongs > 0))
+        link_close(c, n->out);
 }
 
 /* The two links to a node can overtake each other. The node's clock may also have been set back while it was down. */
@@ -202,8 +212,11 @@ void diagnosis_on_note(struct cluster *c, struct node *n, const struct health_no
         return;
     if (note->started != h->note.started) {
         port_check_on_start(c, n);
+        renew_link(c, n);
         if (node_same_shard(n, c->myself))
             count_restart(c, n);
+        if (node_same_shard(n, c->myself) || !cluster_is_large(c))
+            diagnosis_notify(c, n); /* either run may be too short to wait for the next PING */
     }
     if (is_stable_run(c, note->sent - note->started))
         h->restarts = 0;

@@ -103,7 +103,7 @@ static bool can_offer(struct cluster *c)
     bool is_proven = has_proof(c);
 
     return node_sickness(c->myself) == 0 && election_is_eligible(c) && resign_hold_down_ms(c) == 0 &&
-           diagnosis_confirm_majority(c, c->failover->succession.since) && is_proven && !awaits_link(c);
+           diagnosis_confirm_majority(c, c->failover->succession.since) && is_proven && (c->failover->succession.offers || !awaits_link(c));
 }
 
 /* A member has every acknowledged write. Any other replica first takes what the fenced master can still send. */

@@ -313,6 +313,8 @@ void outbreak_draw(struct scene *scene)
         if (scene_below(scene, total) < plots[i].weight)
             scene->outbreak.plot = &plots[i];
     }
+    if (scene->outbreak.plot->play == anything && scene_one_in(scene, 4))
+        scene->outbreak.older = (unsigned)scene_below(scene, 1u << scene->layout.nodes);
     scene->patience_ms = health_patience_of(HEALTH_TIMEOUT_AUTO, scene->node_timeout_ms);
     scene->write_one_in = 2 + scene->write_one_in / 8;
     scene->sync_max_ms /= 3;
@@ -329,7 +331,7 @@ void outbreak_draw(struct scene *scene)
 
 void outbreak_configure(const struct scene *scene, unsigned node, struct cluster_config *config)
 {
-    config->health_timeout_ms = HEALTH_TIMEOUT_AUTO;
+    config->health_timeout_ms = (scene->outbreak.older >> node & 1) != 0 ? HEALTH_TIMEOUT_OFF : HEALTH_TIMEOUT_AUTO;
     config->allow_replica_migration = scene->outbreak.plot->play == anything;
     if (scene->outbreak.plot->play == sick_zones)
         snprintf(config->announce_client.zone, sizeof config->announce_client.zone, "zone-%u", zone_of(scene, node));

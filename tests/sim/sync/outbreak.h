@@ -17,6 +17,7 @@
 
 struct outbreak {
     const struct outbreak_plot *plot;
+    unsigned older;                     /* one bit for each node that sends no health notes, like an older version */
     bool checks;                        /* (2), (4) and (5) apply */
     unsigned masters[SCENE_SHARDS_MAX]; /* the last node that was promoted */
     unsigned allowed[SCENE_SHARDS_MAX]; /* promotions */
