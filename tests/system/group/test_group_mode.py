@@ -30,7 +30,7 @@ def refuses(server: Server, command: str, error: str) -> None:
 
 @test("a group answers like a standalone Redis, and has all databases after a failover and a crash of every node")
 def _() -> None:
-    with Group() as group, redis() as reference:
+    with Group(cluster_node_timeout=15000) as group, redis() as reference:
         master, replica = group.master(), group.replicas()[0]
         with master.connect() as ours, reference.connect() as theirs:
             equal(ours.pipeline(STANDALONE), theirs.pipeline(STANDALONE))
@@ -142,7 +142,7 @@ def _() -> None:
 
 @test("Redis and Cairn servers outside the group follow its master, and no write waits for them")
 def _() -> None:
-    with Group() as group, contextlib.ExitStack() as stack:
+    with Group(cluster_node_timeout=15000) as group, contextlib.ExitStack() as stack:
         master = group.master()
         outsiders = [stack.enter_context(server) for server in (redis(), Server())]
         for turn in ("1", "2"):
