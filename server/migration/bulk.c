@@ -170,10 +170,10 @@ static bool must_not(void *context)
     if (l->asked)
         return l->refused;
     l->asked = true;
-    l->refused = node_is_replica(l->node);
+    l->refused = node_is_replica(l->node) || (node_bus(l->node) != NULL && cluster_service_writes_held(node_bus(l->node)));
     if (service == NULL || l->refused)
         return l->refused;
-    l->refused = cluster_service_writes_held(service) || !cluster_service_may_write(service);
+    l->refused = !cluster_service_may_write(service);
     map = cluster_service_map(service);
     for (unsigned i = 0; i < SLOTS && !l->refused; i++)
         if (l->slots[i / 8] >> i % 8 & 1)
