@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import Any, Protocol
 
 from harness.resp import Connection, ConnectionLost, plain
-from harness.server import Server, wait_until
+from harness.server import wait_until
 from history.records import Action, Operation, Outcome, Source, now
 
 WRITES_PER_KEY = 30         # then the next key is used, so that reads stay short and many keys have a final read
@@ -83,7 +83,7 @@ class Workload:
             self.hurried.notify_all()
         time.sleep(PAUSE_SECONDS)
 
-    def count(self, tag: str | None = None, node: Server | None = None) -> int:
+    def count(self, tag: str | None = None, node: Endpoint | None = None) -> int:
         """The number of acknowledged writes."""
         with self.lock:
             return sum(n for (address, t), n in self.acknowledged.items() if tag in (None, t) and (node is None or node.address == address))

@@ -81,7 +81,7 @@ class LastingFaults:
     def are_masters_spread(self, zones: list[list[Node]]) -> bool:
         self.stage.settle()
         return all(sum(master in zone for master, _ in self.stage.shards) == 1 for zone in zones) and \
-            all(master.info("cluster")["single_point_of_failure"] == "0" for master, _ in self.stage.shards)
+            all(b"single_point_of_failure:0" in master.ask("INFO", "cluster")[1] for master, _ in self.stage.shards)
 
     def is_second_failure(self, victims: list[Node]) -> bool:
         """On a busy machine, a master may have dropped its replica between the settling and the fault."""

@@ -10,14 +10,14 @@ import shutil
 import signal
 import subprocess
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from harness.cluster import Cluster, fields
 from harness.netns import Namespace, Network, NetworkServer
 from harness.powercut import shim
 from harness.resp import ConnectionLost
-from harness.server import forget_folder, temporary_folder, wait_until
+from harness.server import forget_folder, must, temporary_folder, wait_until
 from harness.sick_disk import SickDisk
 from history.records import clock, now
 
@@ -27,6 +27,15 @@ OWN_RECORD = re.compile(r"\*\d+/\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # in no
 OPTIONS = {"cluster_node_timeout": int(NODE_TIMEOUT * 1000), "cluster_replica_validity_factor": 0, "cluster_require_full_coverage": "no",
            "cluster_allow_replica_migration": "no", "repl_diskless_sync_delay": 0, "repl_timeout": 4, "repl_ping_replica_period": 1}
 SYNC_OPTIONS = {"sync_replication": "yes", "sync_replica_timeout": 500}
+
+
+def _retried(question: Callable[..., Any], *arguments: Any) -> Any:
+    """On a busy machine, any master may find its disk stalled and close its clients for a moment."""
+    def answer() -> list[Any]:
+        with contextlib.suppress(OSError, ConnectionLost):
+            return [question(*arguments)]
+        return []
+    return wait_until(answer, 60, "the node answers", 0.2)[0]
 
 
 class Node(NetworkServer):
@@ -106,9 +115,8 @@ class Node(NetworkServer):
         return [member.split(".")[0] for member in record[1].split("+")] == re.findall(r"^(\w{40}) \S+ myself", text, re.MULTILINE)
 
     def set_zone(self, name: str) -> None:
-        with self.connect() as connection:
-            connection.must("CONFIG", "SET", "availability-zone", name)
-            connection.must("CONFIG", "REWRITE")
+        _retried(must, self, "CONFIG", "SET", "availability-zone", name)
+        _retried(must, self, "CONFIG", "REWRITE")
 
     def check_alive(self) -> None:
         if self.process.poll() not in (None, 0, -signal.SIGKILL, POWER_CUT_STATUS):
@@ -217,6 +225,18 @@ class Stage(Cluster):
         if self.synchronous and not 3 <= int(master["sync_witnesses"]) == int(master["sync_witnesses_reachable"]):
             return f"it reaches {master['sync_witnesses_reachable']} of {master['sync_witnesses']} witnesses"
         return ""
+
+    def table(self, node: Node) -> Any:
+        return _retried(super().table, node)
+
+    def id_of(self, node: Node) -> Any:
+        return _retried(super().id_of, node)
+
+    def slot_map(self, node: Node) -> Any:
+        return _retried(super().slot_map, node)
+
+    def owner_of(self, key: object, seen_by: object = None) -> Any:
+        return _retried(super().owner_of, key, seen_by)
 
     def partner(self, node: Node) -> Node:
         """The other node of the same shard."""

@@ -8,7 +8,7 @@ import random
 from collections.abc import Iterator
 
 from harness.netns import Network
-from harness.runner import test
+from harness.runner import test, true
 from harness.seed import seed_of
 from history.clients import Workload
 from history.group import GroupFaults, GroupStage, group_workload
@@ -33,6 +33,7 @@ def _() -> None:
     with group(seed_of(1), 3, 0) as (f, workload):
         play(f, workload, [*map(LastingFaults(f, workload).replaced, [f.isolation, f.hung_disk, f.pause]),
                            f.alone(f.wide_power_cut), f.wipe_folder, f.alone(f.planned_failover)])
+        true(all(workload.count(node=port) > 0 for port in workload.nodes), "writes were acknowledged through every proxy port")
 
 
 def add_long_test(number: int, rounds: int) -> None:
