@@ -204,6 +204,8 @@ void wal_select_again(struct wal *wal)
 
 /* ---- Write ---- */
 
+enum { SLOW_WRITE_US = 50000 };
+
 struct wal_segment *wal_segment_add(struct wal *wal, const struct wal_segment *segment)
 {
     if (wal->segments_count == wal->segments_capacity) {
@@ -291,7 +293,7 @@ static enum err segment_put(struct wal *wal, lsn_t end)
 /* Under write_lock. */
 static enum err pending_write(struct wal *wal)
 {
-    uint64_t history, begun_us = wal->vfs->monotonic_us(wal->vfs->context);
+    uint64_t history, took_us, begun_us = wal->vfs->monotonic_us(wal->vfs->context);
     wal_written_hook *hook;
     struct wal_queue swap;
     uint16_t db;
@@ -318,7 +320,9 @@ static enum err pending_write(struct wal *wal)
     space_use(wal, wal->writing.size);
     atomic_fetch_add(&wal->writes, 1);
     atomic_fetch_add(&wal->write_bytes, wal->writing.size);
-    atomic_fetch_add(&wal->write_us, wal->vfs->monotonic_us(wal->vfs->context) - begun_us);
+    took_us = wal->vfs->monotonic_us(wal->vfs->context) - begun_us;
+    atomic_fetch_add(&wal->write_us, took_us);
+    atomic_store_explicit(&wal->writes_are_slow, took_us > SLOW_WRITE_US, memory_order_relaxed);
     hook = atomic_load_explicit(&wal->written_hook, memory_order_acquire);
     if (hook != NULL)
         hook(wal->written_context);
@@ -510,6 +514,11 @@ uint64_t wal_pending_bytes(const struct wal *wal)
 enum err wal_write_if_long(struct wal *wal)
 {
     return wal_pending_bytes(wal) > PENDING_BYTES_MAX ? wal_write(wal) : OK;
+}
+
+bool wal_writes_are_slow(const struct wal *wal)
+{
+    return atomic_load_explicit(&wal->writes_are_slow, memory_order_relaxed);
 }
 
 bool wal_space_low(const struct wal *wal)

@@ -124,6 +124,9 @@ lsn_t wal_durable(const struct wal *wal);
 /* Appended and not written: a worker in the middle of a long turn writes when this is beyond 16 MB or so. */
 uint64_t wal_pending_bytes(const struct wal *wal);
 
+/* Whether the last write took so long that a thread with other duties should leave the next one to another thread. */
+bool wal_writes_are_slow(const struct wal *wal);
+
 /* wal_write if much is pending. Whoever runs command after command without waiting for the log calls it between them. */
 enum err wal_write_if_long(struct wal *wal) WARN_UNUSED;
 

@@ -63,6 +63,7 @@ struct wal {
     _Atomic bool failed;
     _Atomic bool seals_no_more;
     _Atomic bool space_low;
+    _Atomic bool writes_are_slow;
     _Atomic uint64_t space_reserve;
     _Atomic int64_t space_left;  /* above the reserve: as last asked, less what was written since */
     _Atomic int policy;

@@ -247,7 +247,8 @@ static void on_idle(uv_idle_t *idle)
 
 /*
  * Says how much of each connection's output may leave. A worker writes the log itself, but waits for a sync only when it stops. In a
- * synchronous shard that write also starts the bytes on their way to the replicas, before the syncer begins its sync.
+ * synchronous shard that write also starts the bytes on their way to the replicas, before the syncer begins its sync. If writes are
+ * slow, a synchronous master leaves them to the syncer: workers carry the beats, and every lease would be over before it could be used.
  */
 static void clear_output(struct worker *w, struct conn *all)
 {
@@ -259,6 +260,8 @@ static void clear_output(struct worker *w, struct conn *all)
 
     if (w->stopping)
         e = commit_gate_sync(w->gate, tail);
+    else if (commit_gate_is_on(w->gate) && wal_writes_are_slow(wal) && wal_written(wal) < tail && !node_is_replica(w->node))
+        commit_gate_start_sync(w->gate);
     else if (wal_fsync_policy(wal) != WAL_FSYNC_ALWAYS || commit_gate_is_on(w->gate))
         e = wal_write_to(wal, tail);
     if (e != OK) {

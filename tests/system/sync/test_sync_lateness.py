@@ -1,5 +1,6 @@
 """Whom a synchronous master blames for a delay: not a replica for the master's own disk or for a large change, but one that hangs."""
 import contextlib
+import select
 import time
 from collections.abc import Iterator
 
@@ -124,3 +125,18 @@ def _() -> None:
                 wait_readiness(replica, 200, "ready")
                 equal(ask(master, "FAILOVER"), "OK")
                 wait_in_sync(replica, master)
+
+
+@test("a master whose writes take longer than a lease answers under a load that never pauses, and keeps its replica")
+def _() -> None:
+    with shard() as (master, _, disks), master.connect() as load:
+        set_timeout(master, TIMEOUT_SECONDS)
+        disks[master].set(write=1000, below="log")
+
+        def is_answered() -> bool:
+            load.send("INCR", "counter")
+            return bool(select.select([load.socket], [], [], 0)[0])
+
+        wait_until(is_answered, 60, "the first write is acknowledged")
+        equal(load.read(), (":", 1))
+        equal(field(master, "sync_members_dropped"), "0")
