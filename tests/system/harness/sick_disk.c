@@ -26,6 +26,7 @@ static struct state {
     _Atomic int32_t free_mb;         /* negative: what the file system says */
     char prefix[512];
 } * state;
+static bool is_steady;
 
 __attribute__((constructor)) static void map_state(void)
 {
@@ -35,6 +36,7 @@ __attribute__((constructor)) static void map_state(void)
     if (fd < 0 || (state = mmap(NULL, sizeof *state, PROT_READ, MAP_SHARED, fd, 0)) == MAP_FAILED)
         abort();
     close(fd);
+    is_steady = getenv("SICK_DISK_STEADY") != NULL;
 }
 
 static int64_t now_ms(void)
@@ -91,14 +93,23 @@ static void *next(void *_Atomic *known, const char *name)
     static void *_Atomic original;                                                                                                         \
     const ssize_t result = affects(kind, file) && !endure(kind) ? -1 : ((__typeof__(name) *)next(&original, #name))(__VA_ARGS__)
 
+static int pretend_sync(int fd)
+{
+    return affects_fd(KIND_SYNC, fd) && !endure(KIND_SYNC) ? -1 : 0;
+}
+
 int fsync(int fd)
 {
+    if (is_steady)
+        return pretend_sync(fd);
     FORWARD(fsync, KIND_SYNC, affects_fd, fd, fd);
     return (int)result;
 }
 
 int fdatasync(int fildes)
 {
+    if (is_steady)
+        return pretend_sync(fildes);
     FORWARD(fdatasync, KIND_SYNC, affects_fd, fildes, fildes);
     return (int)result;
 }

@@ -16,7 +16,8 @@ PREFIX_BYTES = 512
 class SickDisk:
     """The disk of one server. Create it before the server starts. It is healthy at first, and keeps its state across restarts."""
 
-    def __init__(self, server: Server) -> None:
+    def __init__(self, server: Server, steady: bool = False) -> None:
+        """A steady disk passes no sync on to the real one, whose pauses on a busy machine would look like stalls."""
         self.folder = os.path.realpath(server.folder)
         self.state = os.path.join(temporary_folder("cairn-sick-disk"), "state")
         with open(self.state, "wb") as f:
@@ -24,6 +25,8 @@ class SickDisk:
         self.heal()
         others = server.env.get("LD_PRELOAD", "")
         server.env = {**server.env, "LD_PRELOAD": f"{shared_library('sick_disk')} {others}".strip(), "SICK_DISK_FILE": self.state}
+        if steady:
+            server.env["SICK_DISK_STEADY"] = "1"
 
     def set(self, sync: int = 0, write: int = 0, read: int = 0, metadata: int = 0, free_mb: int = -1, below: str = "") -> None:
         """
