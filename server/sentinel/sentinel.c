@@ -18,7 +18,6 @@
 #include "base/net/tls_socket.h"
 #include "base/thread.h"
 #include "server/client/clients.h"
-#include "server/client/fence.h"
 #include "server/client/peer.h"
 #include "server/conf/config.h"
 #include "server/net/listener.h"
@@ -181,7 +180,7 @@ static void follow_group(struct sentinel *s)
 
     group_view_get(s->node, &snapshot);
     sentinel_view_update(&s->view, &snapshot);
-    can_answer = !may_be_stale(s) && snapshot.ports_open && s->view.has_master && !clients_are_fenced(node_clients(s->node));
+    can_answer = !may_be_stale(s) && snapshot.ports_open && s->view.has_master;
     if (!listener_set_listening(s->listener, can_answer)) {
         close_all(s);
     } else if (before.has_master) {
