@@ -120,7 +120,7 @@ struct resignation {
     msec_t fenced_until; /* 0: it is not fenced */
     msec_t fenced_at;
     bool may_tell; /* the successor of the acceptance */
-    unsigned failures;
+    unsigned failures, failed_causes;
     uint64_t first_offset, last_offset; /* of its stream, at the first sign of the fault and at the last tick */
     unsigned busy_ticks;                /* in how many ticks the stream has grown since that sign */
 };

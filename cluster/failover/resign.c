@@ -228,6 +228,7 @@ static void end_attempt(struct cluster *c, struct node *successor)
 
     if (successor != NULL)
         successor->health.retry_at = c->now + (cluster_patience(c) << r->failures);
+    r->failed_causes = node_sickness(c->myself);
     r->failures += r->failures < RETRY_DOUBLINGS_MAX;
     r->force_at = 0;
 }
@@ -265,15 +266,24 @@ static void review_fence(struct cluster *c, const struct node *successor)
     c->unfence_due = c->state_due = true;
 }
 
+/* Failed attempts do not delay the handover for another sickness. */
+static void forget_failures(struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        c->nodes[i]->health.retry_at = 0;
+    c->failover->resignation.failures = 0;
+}
+
 static void run_master(struct cluster *c)
 {
     struct resignation *r = &c->failover->resignation;
     bool is_sick = reasons_to_replace(c, c->myself) != 0 && !c->failover->stepdown.lost;
     struct node *successor;
 
+    if (r->failures > 0 && r->failed_causes != node_sickness(c->myself))
+        forget_failures(c);
     if (!is_sick) {
         r->force_at = r->first_offer = 0;
-        r->failures = 0;
     } else if (r->force_at == 0 && r->fenced_until == 0 && (c->failover->manual.end == 0 || !can_pause(c)) &&
                (successor = choose_successor(c)) != NULL) {
         begin_attempt(c, successor);
