@@ -6,7 +6,7 @@
  * (1) A shard with a healthy copy and a majority is served by a healthy master within a bounded time.
  * (2) No master is replaced for a brief stall, for a fault of its replica or of another shard, or for a fault that all nodes have.
  * (3) A sickness that follows the master's role causes ever rarer handovers.
- * (4) A master acknowledges no write after its successor has been promoted.
+ * (4) An asynchronous master acknowledges no write after its successor has been promoted.
  * (5) An asynchronous master that can still send its stream loses no write in the handover.
  * (6) A master with a hung disk and no better copy stays on the bus while other shards hold elections.
  */

@@ -87,6 +87,7 @@ static void on_snapshot(struct server *s, struct packet *packet)
 {
     struct uplink *u = &s->p.uplink;
 
+    scene_log(s->scene, s->index, "begins to load a snapshot");
     u->state = UPLINK_LOADING;
     u->snapshot = packet->snapshot;
     u->slot = packet->slot;
