@@ -192,7 +192,10 @@ START_TEST(groups__with_the_same_name_stay_apart)
     assert_complete("cde", 3);
     assert_waits(A, "c:1 is in group-nodes, but it belongs to another group");
     net_wipe(&net, "b");
+    net_set_list(&net, "a", "a:1 c:1 z:1", ""); /* otherwise B would join A's group before it has heard C */
     start("b");
+    net_set_list(&net, "a", "a:1 b:1 c:1", "");
+    net_run(&net, SETTLE_MS);
     assert_waits(B, "belong to different groups");
 }
 END_TEST
