@@ -174,12 +174,58 @@ static bool spread_out(const struct cluster *c, const struct sync_record *record
     return is_spread(choice, level);
 }
 
+/* The present witnesses, or an empty list if one of them has failed or is forgotten. */
+static struct choice working_list(const struct cluster *c, const struct sync_record *record)
+{
+    struct choice present = {0};
+
+    for (unsigned i = 0; i < record->witness_count; i++) {
+        const struct node *n = node_find(c, record->witnesses[i]);
+
+        if (n == NULL || tier_of(c, n, true) == TIER_FAILED || present.count == WANTED_MAX)
+            return (struct choice){0};
+        present.nodes[present.count++] = n;
+    }
+    return present;
+}
+
+/*
+ * On the way from one list to another, a domain can hold half of the witnesses, and the wish for another list may be the first sign that
+ * this domain is failing. So a list that is spread is given up only for a longer one, or for one whose new nodes are in new domains.
+ */
+static bool is_worth_changing(const struct choice *present, const struct choice *wanted, enum topology_level level)
+{
+    if (wanted->count > present->count)
+        return true;
+    for (unsigned i = 0; i < wanted->count; i++)
+        if (!is_chosen(present, wanted->nodes[i]->id) && count_beside(present, wanted->nodes[i], level) > 0)
+            return false;
+    return wanted->count == present->count;
+}
+
+/* How long the list could be if all voters were reachable. */
+static unsigned length_max(const struct cluster *c)
+{
+    unsigned count = 1;
+
+    for (size_t i = 1; i < c->node_count; i++)
+        count += node_is_voter(c->nodes[i]) && c->nodes[i]->sync.capable;
+    return count > WANTED_MIN ? count : WANTED_MIN;
+}
+
 static struct choice choose(const struct cluster *c, const struct sync_record *record)
 {
-    struct choice choice = choose_voters(c, record);
+    struct choice choice = choose_voters(c, record), present = working_list(c, record);
+    bool may_stay = present.count >= WANTED_MIN && present.count <= length_max(c);
 
-    if (!spread_out(c, record, &choice, TOPOLOGY_ZONE))
-        (void)spread_out(c, record, &choice, TOPOLOGY_MACHINE);
+    for (enum topology_level level = TOPOLOGY_ZONE; level != TOPOLOGY_NODE; level--) {
+        bool found = spread_out(c, record, &choice, level);
+
+        if (may_stay && is_spread(&present, level) && !(found && is_worth_changing(&present, &choice, level)))
+            return present;
+        if (found)
+            break;
+    }
     return choice;
 }
 

@@ -449,6 +449,8 @@ START_TEST(witnesses__a_replica_takes_the_place_of_a_voter_in_a_crowded_zone)
     ck_assert_int_eq(witness_choice_step(s.l.core, &record), WITNESSES_CHANGED);
     ck_assert_int_eq(witness_choice_step(s.l.core, &record), WITNESSES_IN_PLACE);
     ck_assert_str_eq(sync_scene_text(&record), "2.0 on ab ade");
+    record = sync_scene_record("2.0 on ab bde"); /* on the way to the list above, the zone would hold two of four */
+    ck_assert_int_eq(witness_choice_step(s.l.core, &record), WITNESSES_IN_PLACE);
     lab_close(&s.l);
 }
 END_TEST
