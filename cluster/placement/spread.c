@@ -112,6 +112,11 @@ static void update_own_flags(struct cluster *c)
     c->myself->placement = (s->ready_since != 0 ? CODEC_PLACEMENT_READY : 0) | (is_movable(c) ? CODEC_PLACEMENT_MOVABLE : 0);
 }
 
+void spread_on_follow(struct cluster *c)
+{
+    update_own_flags(c);
+}
+
 struct codec_placement spread_note(const struct cluster *c)
 {
     const msec_t ends[] = {c->failover->spread.pause_end, c->failover->spread.moving_until, c->failover->manual.end};

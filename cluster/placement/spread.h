@@ -8,6 +8,9 @@
 
 void spread_tick(struct cluster *c);
 
+/* This node follows another master, and cannot take over from it yet. */
+void spread_on_follow(struct cluster *c);
+
 /* An operator has sent CLUSTER FAILOVER to this replica. */
 void spread_on_failover_command(struct cluster *c);
 
