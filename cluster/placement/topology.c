@@ -56,4 +56,6 @@ void topology_print_domain(const struct topology_node *n, enum topology_level le
         buf_append_format(out, "node %s:%u", n->address, n->port);
     else
         buf_append_format(out, "%s %s", kinds[known_level(n, level)], domain_name(n, level));
+    if (level == TOPOLOGY_MACHINE && n->zone[0] != '\0')
+        buf_append_format(out, " in zone %s", n->zone);
 }

@@ -39,7 +39,7 @@ bool topology_same_domain(const struct topology_node *a, const struct topology_n
 /* Returns for each node the index of the first node in its domain, in linear time. The caller frees the array. */
 size_t *topology_domains(const struct topology *t, enum topology_level level);
 
-/* Appends the name of the node's domain, such as "zone a", "machine 10.0.0.1" or "node 10.0.0.1:6379". */
+/* Appends the name of the node's domain, such as "zone a", "machine 10.0.0.1 in zone a" or "node 10.0.0.1:6379". */
 void topology_print_domain(const struct topology_node *n, enum topology_level level, struct buf *out);
 
 #endif

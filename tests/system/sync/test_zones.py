@@ -1,14 +1,13 @@
 """Zones and masters are lost one after another. The simulator has more layouts (sim --sync --zones)."""
+from harness.group import Group
 from harness.in_sync import ask
-from harness.runner import equal, skip, test, true
-from harness.server import Server, subject_is_redis, wait_until
+from harness.runner import equal, test, true
+from harness.server import Server, wait_until
 from harness.shards import fail_over, role
 from harness.sync_moving import SyncCluster
 
 
 def six_nodes() -> SyncCluster:
-    if subject_is_redis():
-        skip("Redis has no synchronous replication")
     return SyncCluster(cluster_node_timeout=2000, cluster_allow_replica_migration="no", workers=1)
 
 
@@ -42,10 +41,11 @@ def _() -> None:
         for name, nodes in zones.items():
             for node in nodes:
                 equal(ask(node, "CONFIG", "SET", "availability-zone", name), "OK")
+        wait_until(lambda: ask(first.replica, "CLUSTER", "SHARDS").count("availability-zone") == 6, 60, "the zones are known")
 
         fail_over(first.replica)
-        expected = f"The loss of zone b would stop shard {first.id} because it needs 2 votes of masters and would have 1."
-        wait_until(lambda: reason(first.replica) == expected, 60, "the crowded zone is named", 0.2)
+        expected = f"zone b would stop shard {first.id} because it needs 2 votes of masters and would have 1."
+        wait_until(lambda: reason(first.replica).endswith(expected), 60, "the crowded zone is named", 0.2)
         with open(first.replica.folder + "/nodes.conf") as f:
             true(" spreadPauseEnd " in f.read(), "the pause is saved")
         equal(ask(first.replica, "CONFIG", "SET", "cluster-spread-pause", 0), "OK")
@@ -80,3 +80,15 @@ def _() -> None:
         wait_until(lambda: is_repaired(third.master) and is_repaired(third.replica), 60, "the new masters are witnesses", 0.2)
         survives(c, [third.master], key)
         equal(role(third.replica), "master")
+
+
+@test("a replica group reports a zone that holds two of its three nodes, and a node that it can no longer spare")
+def _() -> None:
+    with Group(witnesses=1) as group:
+        master = group.wait_healthy()
+        wait_until(lambda: not any(reason(node) for node in group.nodes), 60, "the group can lose any node")
+        for node in group.others(master):
+            equal(ask(node, "CONFIG", "SET", "availability-zone", "b"), "OK")
+        wait_until(lambda: "zone b would stop" in reason(master) and "witnesses" in reason(master), 60, "the zone is named")
+        group.replicas()[0].kill()
+        wait_until(lambda: reason(master).startswith(f"The loss of node {master.address} "), 60, "the master is named")

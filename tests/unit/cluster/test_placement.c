@@ -191,7 +191,8 @@ START_TEST(risk__names_the_node_machine_or_zone_that_an_asynchronous_shard_depen
     t = layout("aa aa aa");
     expect_reason(&t, shard, "");
     nodes[1].address = nodes[0].address;
-    expect_reason(&t, shard, "The loss of machine h0 would stop shard s because no healthy and complete replica could take over.");
+    expect_reason(&t, shard,
+                  "The loss of machine h0 in zone a would stop shard s because no healthy and complete replica could take over.");
 }
 END_TEST
 
