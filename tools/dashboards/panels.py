@@ -128,7 +128,7 @@ CLUSTER = [
         Panel("Shards with a single point of failure", "short",
               {"": or_zero("sum(" + on_masters(f"cairn_single_point_of_failure{{{C}}}") + ")")},
               "The loss of one node, machine or zone would stop them. INFO cluster on their masters says why.", "stat", width=24,
-              colours=ZERO_IS_GOOD),
+              colours=("green", {1: "orange"})),
     ]),
     Row("Synchronous replication", [
         Panel("State of the shards", "short",
