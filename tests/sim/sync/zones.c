@@ -232,11 +232,41 @@ static void abandoned_election(struct scene *scene)
     wait_for(scene, "writes after the failover", all_serve);
 }
 
+/* The spare replica gets its votes, but nobody hears of it until about the time at which its master asks to be re-elected. */
+static void unnoticed_winner(struct scene *scene)
+{
+    struct network *network = world_network(scene->world);
+    unsigned nodes = scene->layout.nodes, spare = nodes - 1;
+
+    wait_for(scene, "a cluster that can lose any zone", is_safe);
+    admin_command(scene, spare, CLUSTER_CMD_FAILOVER, "force");
+    for (unsigned ms = 0; ms < VOTE_MS; ms++) { /* each link is cut as soon as the request has passed it */
+        for (unsigned i = 0; i < spare; i++)
+            network->cut[spare * nodes + i] = i >= scene->layout.masters || core_of(scene, i)->failover->ballot_count > 0;
+        world_run_until(scene->world, world_now(scene->world) + 1);
+    }
+    run_for(scene, scene->node_timeout_ms);
+    if (!scene->zones.synchronous && !node_is_master(core_of(scene, spare)->myself))
+        checker_fail(&scene->checker, "the spare replica has not won");
+    for (unsigned i = 0; i < spare; i++)
+        network->cut[i * nodes + spare] = true;
+    run_for(scene, scene->node_timeout_ms / 2);
+    for (unsigned i = 0, first = (unsigned)scene_below(scene, spare); i < spare; i++) {
+        unsigned peer = (first + i) % spare;
+
+        run_for(scene, (msec_t)scene_below(scene, (uint64_t)scene->node_timeout_ms));
+        network->cut[peer * nodes + spare] = network->cut[spare * nodes + peer] = false;
+    }
+    history_settle(scene, "the return of the winner");
+    wait_for(scene, "a cluster that can lose any zone again", is_safe);
+}
+
 static const struct story stories[] = {
     {one_zone_after_another, 3, 6, 3, false},
     {one_zone_after_another, 3, 9, 3, false},
     {one_zone_after_another, 4, 8, 4, false},
     {one_zone_after_another, 5, 10, 3, false},
+    {unnoticed_winner, 3, 7, 7, false},
     {maintenance, 3, 6, 3, false},
     {two_masters_for_good, 3, 6, 6, true},
     {abandoned_election, 3, 7, 7, false},
