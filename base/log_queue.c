@@ -3,7 +3,8 @@
  *
  * (1) A caller waits until its line is written, so the line is normally in the file before anything that follows from the event.
  * (2) If that takes longer than WAIT_MS, no caller waits until the writer has emptied the ring and its last write was fast.
- * (3) Lines that do not fit into the ring are dropped, and the log says how many.
+ * (3) Slow waits may add up to WAIT_MS in each PERIOD_MS, so a writer that lacks processor time does not hold up an election.
+ * (4) Lines that do not fit into the ring are dropped, and the log says how many.
  */
 #include "base/log_queue.h"
 
@@ -16,7 +17,7 @@
 #include "base/clock.h"
 #include "base/thread.h"
 
-enum { WAIT_MS = 100, FAST_MS = WAIT_MS / 10, EXIT_WAIT_MS = 3000 };
+enum { WAIT_MS = 100, FAST_MS = WAIT_MS / 10, PERIOD_MS = 1000, EXIT_WAIT_MS = 3000 };
 
 struct line {
     enum log_level level;
@@ -66,9 +67,27 @@ static void run(void *context)
     }
 }
 
+/* Under lock. */
+static void await_line(uint64_t number)
+{
+    static msec_t period_began_ms, spent_ms;
+    const msec_t began_ms = clock_steady_ms();
+    msec_t waited_ms;
+
+    if (began_ms - period_began_ms >= PERIOD_MS) {
+        period_began_ms = began_ms;
+        spent_ms = 0;
+    }
+    while (!is_behind && spent_ms < WAIT_MS && atomic_load(&written) <= number)
+        if (!thread_wait_until(&advanced, &lock, began_ms + WAIT_MS))
+            is_behind = true;
+    waited_ms = clock_steady_ms() - began_ms;
+    if (waited_ms > FAST_MS)
+        spent_ms += waited_ms;
+}
+
 bool log_queue_add(enum log_level level, const char *text)
 {
-    const msec_t until_ms = clock_steady_ms() + WAIT_MS;
     uint64_t number;
 
     if (!background_is_running(&writer))
@@ -85,9 +104,7 @@ bool log_queue_add(enum log_level level, const char *text)
         (void)snprintf(line->text, sizeof line->text, "%s", text);
         atomic_store(&added, number + 1);
         background_wake(&writer);
-        while (!is_behind && atomic_load(&written) <= number)
-            if (!thread_wait_until(&advanced, &lock, until_ms))
-                is_behind = true;
+        await_line(number);
     }
     pthread_mutex_unlock(&lock);
     return true;
