@@ -283,7 +283,7 @@ START_TEST(info__parses_and_has_what_exporters_read)
         sections += line[0] == '#';
         ck_assert_msg(line[0] == '#' || strchr(line, ':') != NULL, "not a field: %s", line);
     }
-    ck_assert_uint_eq(sections, 18);
+    ck_assert_uint_eq(sections, 19);
     free(text);
 }
 END_TEST
