@@ -59,9 +59,9 @@ static int64_t lag_us(const struct sync_peer *p, int64_t now_us)
 
 static void leave_outside(struct sync_peers *all, struct sync_peer *p, int64_t now_us)
 {
-    if (p->was_late)
+    if (now_us < p->blamed_until_us)
         sync_backoff_note_drop(&all->backoff, &p->member, now_us, all->ticked.timeout_us);
-    p->was_late = false;
+    p->blamed_until_us = 0;
     p->stage = SYNC_OUTSIDE;
     p->drop_requested = false;
     p->lease_until_us = 0; /* it must answer again before it joins: a frozen replica may have the whole log and a lease */
@@ -204,7 +204,8 @@ void sync_peers_tick(struct sync_peers *all, const struct sync_moment *m)
         struct sync_peer *p = &all->list[i];
         bool reached = p->target != UINT64_MAX && p->synced >= p->target;
 
-        p->was_late = p->stage != SYNC_OUTSIDE && p->link != 0 && p->willing && lag_us(p, m->now_us) > m->timeout_us;
+        if (p->stage != SYNC_OUTSIDE && p->link != 0 && p->willing && lag_us(p, m->now_us) > m->timeout_us)
+            p->blamed_until_us = m->now_us + m->timeout_us;
         if (p->stage == SYNC_JOINING && lag_us(p, m->now_us) > m->timeout_us)
             leave_outside(all, p, m->now_us);
         if (reached && may_join(all, p, m)) {

@@ -31,8 +31,8 @@ struct sync_peer {
     uint64_t link; /* the id of its connection; 0: it has none */
     bool closed;   /* it had a connection in this term and lost it */
     bool willing;  /* its last acknowledgement granted a lease */
-    bool was_late; /* at the last tick, although it was connected and willing */
     bool drop_requested;
+    int64_t blamed_until_us; /* a drop before this time is due to its lateness, even if it has answered meanwhile */
     lsn_t synced;
     int64_t lease_until_us;
     int64_t asked_us; /* it owes the answer to a beat that is newer than this */

@@ -343,6 +343,17 @@ START_TEST(backoff__doubles_with_each_drop_and_is_forgotten_after_a_quiet_time)
 }
 END_TEST
 
+START_TEST(backoff__counts_a_drop_that_is_stored_after_the_replica_has_answered_again)
+{
+    flap();
+    ck_assert_int_eq(tick(TIMEOUT_US + 1), SYNC_EVENT_DROP);
+    acknowledge(100);
+    ck_assert_int_eq(tick(100 * MS), SYNC_EVENT_READY);
+    sync_peers_set_waits(&all, NULL, 0, now.now_us);
+    ck_assert_int_eq(rejoin(), SYNC_BACKOFF_TIMEOUTS_MAX);
+}
+END_TEST
+
 START_TEST(backoff__does_not_follow_a_restart)
 {
     flap();
@@ -394,5 +405,6 @@ int main(void)
     tcase_add_test(c, backoff__doubles_with_each_drop_and_is_forgotten_after_a_quiet_time);
     tcase_add_test(c, backoff__does_not_follow_a_restart);
     tcase_add_test(c, backoff__ends_when_another_member_is_silent_and_cannot_be_dropped);
+    tcase_add_test(c, backoff__counts_a_drop_that_is_stored_after_the_replica_has_answered_again);
     return suite_run("sync_peers", c);
 }
