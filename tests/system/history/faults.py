@@ -165,10 +165,11 @@ class Faults:
 
     @contextlib.contextmanager
     def hung_disk(self, node: Node) -> Iterator[None]:
-        """Only its syncs hang, or everything does; in the whole folder, or only in the log."""
-        others, below = self.rng.choice([0, HANG]), self.rng.choice(["", "", "log"])
-        self.stage.note(f"{'all calls' if others else 'syncs'} hang in /{below}")
-        node.disk.set(sync=HANG, write=others, read=others, metadata=others, below=below)
+        """Its syncs hang, or its reads, or everything; in the whole folder, or only in the log."""
+        calls = self.rng.choice([["sync"], ["read"], ["sync", "write", "read", "metadata"]])
+        below = self.rng.choice(["", "", "log"])
+        self.stage.note(f"calls that hang in /{below}: {' '.join(calls)}")
+        node.disk.set(below=below, **dict.fromkeys(calls, HANG))
         yield
         node.disk.heal()
 
