@@ -52,7 +52,7 @@ static bool may_lose(struct scene *scene, unsigned node, enum loss loss)
 {
     if (scene->grouping.on && !grouping_may_lose(scene, node, loss))
         return false;
-    if (ledger_survives_loss(scene, node, loss))
+    if (ledger_survives_loss(scene, node, loss) && !(scene->grouping.on && grouping_depends_on(scene, node)))
         return true;
     scene->faults.doomed |= scene->faults.reckless;
     return scene->faults.reckless;

@@ -209,6 +209,16 @@ static const struct sync_record *newest_record(const struct scene *scene)
     return newest;
 }
 
+bool grouping_depends_on(const struct scene *scene, unsigned node)
+{
+    const struct sync_record *record = newest_record(scene);
+    unsigned members = 0;
+
+    for (unsigned i = 0; i < scene->layout.nodes && record != NULL; i++)
+        members |= (unsigned)sync_record_has(record, &scene->servers[i].self) << i;
+    return members == 1u << node;
+}
+
 bool grouping_rescue(struct scene *scene)
 {
     const struct sync_record *record = newest_record(scene);

@@ -36,6 +36,9 @@ void grouping_on_record(struct scene *scene, unsigned node, const struct sync_re
 /* False if the loss would leave a list without any node of the group. Those nodes would rightly found a new one. */
 bool grouping_may_lose(const struct scene *scene, unsigned node, enum loss loss);
 
+/* Whether the node is the last member of the newest record. A reset needs it, even if that record can no longer win a term. */
+bool grouping_depends_on(const struct scene *scene, unsigned node);
+
 /* Sends FAILOVER to the node's master. */
 void grouping_fail_over(struct scene *scene, unsigned node);
 
