@@ -57,7 +57,8 @@ def changes(nodes: Nodes, master: Node) -> Iterator[tuple[str, Record]]:
 def acts(nodes: Nodes, i: int, plant: str | None) -> Iterator[tuple[str, Optional[Nodes]]]:
     node, others = nodes[i], [k for k in range(len(nodes)) if k != i]
     for source in (nodes[k] for k in others):
-        blank = Node(node.id if plant == "id_from_address" else node.id + "'", node.copy + "'", source.record, source.record.version[0], False)
+        new_id = node.id if plant == "id_from_address" else node.id + "'"
+        blank = Node(new_id, node.copy + "'", source.record, source.record.version[0], False)
         yield f"{node.id} is wiped, and joins with the record of {source.id}", replaced(nodes, i, blank)
     if node.leads and node.record.members <= {n.copy for n in nodes if n.promise <= node.promise}:
         yield f"{node.id} acknowledges a write", tuple(n._replace(has_write=n.copy in node.record.members) for n in nodes)

@@ -14,7 +14,7 @@ def wait_whole(cluster: Cluster, shards: list[list[Server]]) -> None:
     for shard in shards:
         wait_in_sync(*shard)
     cluster.wait_ok()
-    wait_until(lambda: all(int(field(node, "sync_witnesses_reachable")) == int(field(node, "sync_witnesses")) >= 3 for node in cluster.nodes),
+    wait_until(lambda: all(int(field(n, "sync_witnesses_reachable")) == int(field(n, "sync_witnesses")) >= 3 for n in cluster.nodes),
                60, "every shard has three witnesses that answer")
 
 
