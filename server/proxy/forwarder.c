@@ -8,7 +8,10 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/thread.h"
+#include "server/conf/config.h"
+#include "server/node/node.h"
 #include "server/proxy/forwarder_priv.h"
+#include "server/proxy/pump_batch.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -73,9 +76,13 @@ static bool handle_events(struct forwarder *f)
     for (int i = 0; i < count; i++) {
         const struct tunnel_socket *s = events[i].data.ptr;
 
-        if (s != NULL)
-            pump_end_notice(s->end, events[i].events);
+        if (s == NULL)
+            continue;
+        pump_end_notice(s->end, events[i].events);
+        if (s->tunnel->state == TUNNEL_OPEN)
+            pump_batch_add(f->batch, &s->tunnel->pump, s->end);
     }
+    pump_batch_run(f->batch);
     for (int i = 0; i < count; i++) {
         const struct tunnel_socket *s = events[i].data.ptr;
 
@@ -105,8 +112,12 @@ static void end_turn(struct forwarder *f)
 static void *run(void *forwarder)
 {
     struct forwarder *f = forwarder;
+    struct buf engine = {0};
     msec_t ticked_ms = 0;
 
+    if (strcmp(config_string(node_config(f->node), "io-engine", &engine), "epoll") != 0)
+        f->batch = pump_batch_new(&f->space);
+    buf_free(&engine);
     for (bool goes_on = true; goes_on; end_turn(f)) {
         if (handle_events(f))
             goes_on = take_news(f);
@@ -115,6 +126,7 @@ static void *run(void *forwarder)
             visit_all(f, &f->timed, tunnel_step);
         }
     }
+    pump_batch_free(f->batch);
     return NULL;
 }
 

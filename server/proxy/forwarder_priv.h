@@ -65,9 +65,10 @@ struct forwarder {
     struct tunnel_list timed, open, closed; /* every tunnel is in one of these */
     struct tunnel_list busy;                /* those that run again in the next turn */
     msec_t now_ms;
-    msec_t retry_ms;    /* after a failed attempt, only one tunnel tries again, at this time; 0: the last attempt has succeeded */
-    msec_t reported_ms; /* when a failure was last logged */
-    char failure[200];  /* why the last attempt has failed */
+    msec_t retry_ms;          /* after a failed attempt, only one tunnel tries again, at this time; 0: the last attempt has succeeded */
+    msec_t reported_ms;       /* when a failure was last logged */
+    char failure[200];        /* why the last attempt has failed */
+    struct pump_batch *batch; /* NULL without io_uring */
     struct pump_space space;
 };
 

@@ -11,7 +11,6 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "server/client/clients.h"
-#include "server/client/fence.h"
 #include "server/client/proxied.h"
 #include "server/conf/config.h"
 #include "server/net/listener.h"
@@ -82,8 +81,6 @@ static void follow_group(struct proxy *p)
 
     group_view_get(p->node, &view);
     proxy_route_from(&view, &p->route);
-    if (p->route.way == PROXY_SERVE && clients_are_fenced(node_clients(p->node)))
-        p->route.way = PROXY_CLOSED;
     set_listening(p, p->route.way != PROXY_CLOSED);
     for (size_t i = 0; i < p->forwarder_count; i++)
         forwarder_set_route(p->forwarders[i], &p->route);

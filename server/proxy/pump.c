@@ -122,12 +122,11 @@ static void end_output(struct pump_end *e)
 static bool copy(struct pump_end *from, struct pump_end *to, struct pump_space *space, uint64_t *counter)
 {
     for (int i = 0; i < READS_PER_TURN; i++) {
-        bool is_short = atomic_load_explicit(space->buffered, memory_order_relaxed) > PUMP_BUDGET_BYTES;
         size_t got;
 
         if (!pump_end_flush(to, space) || to->output_ended)
             return false;
-        got = pump_end_read(from, space->bytes, is_short ? PUMP_SHORT_READ_BYTES : PUMP_READ_BYTES);
+        got = pump_end_read(from, space->bytes, pump_space_is_short(space) ? PUMP_SHORT_READ_BYTES : PUMP_READ_BYTES);
         if (got == 0)
             return false;
         *counter += got;
@@ -136,14 +135,14 @@ static bool copy(struct pump_end *from, struct pump_end *to, struct pump_space *
     return true;
 }
 
-enum pump_state pump_run(struct pump *r, struct pump_space *space)
+enum pump_state pump_run(struct pump *p, struct pump_space *space)
 {
-    bool is_busy = copy(&r->client, &r->master, space, &space->request_bytes);
+    bool is_busy = copy(&p->client, &p->master, space, &space->request_bytes);
 
-    if (r->client.input_ended && !r->master.output_ended)
-        end_output(&r->master);
-    is_busy |= copy(&r->master, &r->client, space, &space->reply_bytes);
-    if (r->master.input_ended || r->client.output_ended)
+    if (p->client.input_ended && !p->master.output_ended)
+        end_output(&p->master);
+    is_busy |= copy(&p->master, &p->client, space, &space->reply_bytes);
+    if (p->master.input_ended || p->client.output_ended)
         return PUMP_ENDED;
     return is_busy ? PUMP_BUSY : PUMP_WAITS;
 }

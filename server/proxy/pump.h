@@ -27,6 +27,11 @@ struct pump_space {
     uint8_t bytes[PUMP_READ_BYTES];
 };
 
+static inline bool pump_space_is_short(const struct pump_space *space)
+{
+    return atomic_load_explicit(space->buffered, memory_order_relaxed) > PUMP_BUDGET_BYTES;
+}
+
 struct pump_end {
     int fd; /* -1: closed */
     struct ssl_st *tls;
@@ -60,6 +65,6 @@ enum pump_state {
     PUMP_ENDED,
 };
 
-enum pump_state pump_run(struct pump *r, struct pump_space *space);
+enum pump_state pump_run(struct pump *p, struct pump_space *space);
 
 #endif

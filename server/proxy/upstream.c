@@ -109,26 +109,26 @@ static enum err begin_tls(struct node *n, struct pump_end *master)
     return master->tls != NULL ? OK : err_set(ERR_NO_MEMORY, "out of memory");
 }
 
-enum err upstream_connect(struct upstream *u, struct pump *r)
+enum err upstream_connect(struct upstream *u, struct pump *p)
 {
     struct client_limits limits = clients_limits(node_clients(u->node));
-    bool encrypts = r->client.tls != NULL || config_bool(node_config(u->node), "tls-replication");
+    bool encrypts = p->client.tls != NULL || config_bool(node_config(u->node), "tls-replication");
     uint16_t port = encrypts ? u->route.tls_port : u->route.port;
     union address to = {.v6 = {0}};
 
     if (port == 0)
         return err_set(ERR_INVALID, "the master has no %s", encrypts ? "tls-port" : "port");
     TRY(find_address(u, port, &to));
-    r->master.fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (r->master.fd < 0)
+    p->master.fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (p->master.fd < 0)
         return err_set(errno == EMFILE || errno == ENFILE ? ERR_BUSY : ERR_IO, "%s", strerror(errno));
-    if (limits.files_last != 0 && (uint64_t)r->master.fd >= limits.files_last)
+    if (limits.files_last != 0 && (uint64_t)p->master.fd >= limits.files_last)
         return ERR_BUSY;
-    peer_options(r->master.fd, limits.keepalive_s);
-    TRY(bind_source(node_config(u->node), r->master.fd, to.any.sa_family));
-    if (connect(r->master.fd, &to.any, sizeof to) != 0 && errno != EINPROGRESS)
+    peer_options(p->master.fd, limits.keepalive_s);
+    TRY(bind_source(node_config(u->node), p->master.fd, to.any.sa_family));
+    if (connect(p->master.fd, &to.any, sizeof to) != 0 && errno != EINPROGRESS)
         return err_set(ERR_IO, "%s", strerror(errno));
-    return encrypts ? begin_tls(u->node, &r->master) : OK;
+    return encrypts ? begin_tls(u->node, &p->master) : OK;
 }
 
 bool upstream_introduce(const struct upstream *u, int client_fd, struct buf *requests)

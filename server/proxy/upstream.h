@@ -46,10 +46,10 @@ void upstream_fini(struct upstream *u);
 void upstream_forget_address(struct upstream *u);
 
 /*
- * Begins to connect r->master. The caller closes it after an error too.
+ * Begins to connect p->master. The caller closes it after an error too.
  * ERR_AGAIN: the host is being looked up. ERR_BUSY: no descriptor is left for clients. Other errors have a text.
  */
-enum err upstream_connect(struct upstream *u, struct pump *r) WARN_UNUSED;
+enum err upstream_connect(struct upstream *u, struct pump *p) WARN_UNUSED;
 
 /* Appends the requests that introduce the client on this socket. Returns whether AUTH is among them. */
 bool upstream_introduce(const struct upstream *u, int client_fd, struct buf *requests);

@@ -3,7 +3,7 @@
  */
 #include "base/rng.h"
 #include "server/proxy/introduction.h"
-#include "server/proxy/pump.h"
+#include "server/proxy/pump_batch.h"
 #include "tests/unit/suite.h"
 
 #include <check.h>
@@ -16,6 +16,7 @@ enum { STREAM_BYTES = 1 << 20, PIECE_BYTES = 30000, STEPS_MAX = 100000 };
 static _Atomic uint64_t buffered;
 static struct pump_space space = {.buffered = &buffered};
 static struct pump pump;
+static struct pump_batch *batch;
 static enum pump_state state;
 static int client, master, events;
 
@@ -37,6 +38,7 @@ static void set_up(void)
     client = attach(&pump.client);
     master = attach(&pump.master);
     state = PUMP_WAITS;
+    batch = NULL;
 }
 
 static void tear_down(void)
@@ -44,6 +46,7 @@ static void tear_down(void)
     pump_end_close(&pump.client, &space);
     pump_end_close(&pump.master, &space);
     ck_assert_uint_eq(buffered, 0);
+    pump_batch_free(batch);
     close(client);
     close(master);
     close(events);
@@ -55,8 +58,11 @@ static void turn(void)
     struct epoll_event ready[2];
     int count = epoll_wait(events, ready, 2, 0);
 
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         pump_end_notice(ready[i].data.ptr, ready[i].events);
+        pump_batch_add(batch, &pump, ready[i].data.ptr);
+    }
+    pump_batch_run(batch);
     if (count > 0 || state == PUMP_BUSY)
         state = pump_run(&pump, &space);
 }
@@ -82,20 +88,22 @@ static void stream_step(struct stream *s, struct rng *rng, const uint8_t *bytes)
     }
 }
 
-/* The second round runs with the budget used up by other pumps. */
+/* In odd rounds other pumps have used up the budget. The last two rounds use a batch. */
 START_TEST(pump__passes_each_byte_once_and_holds_one_read_at_most)
 {
     static uint8_t bytes[STREAM_BYTES];
     struct stream up = {.from = client, .to = master}, down = {.from = master, .to = client};
-    uint64_t of_others = _i == 0 ? 0 : PUMP_BUDGET_BYTES + 1, peak = 0;
+    uint64_t of_others = _i % 2 == 0 ? 0 : PUMP_BUDGET_BYTES + 1, peak = 0;
     struct rng rng;
 
+    batch = _i >= 2 ? pump_batch_new(&space) : NULL;
     rng_seed(&rng, suite_seed(1));
     for (size_t i = 0; i < sizeof bytes; i++)
         bytes[i] = (uint8_t)rng_below(&rng, 256);
     buffered += of_others;
     for (int step = 0; step < STEPS_MAX && (up.received < STREAM_BYTES || down.received < STREAM_BYTES); step++) {
-        stream_step(rng_below(&rng, 2) == 0 ? &up : &down, &rng, bytes);
+        stream_step(&up, &rng, bytes);
+        stream_step(&down, &rng, bytes);
         turn();
         peak = buffered - of_others > peak ? buffered - of_others : peak;
     }
@@ -103,7 +111,7 @@ START_TEST(pump__passes_each_byte_once_and_holds_one_read_at_most)
     ck_assert_uint_eq(up.received, STREAM_BYTES);
     ck_assert_uint_eq(down.received, STREAM_BYTES);
     ck_assert_uint_gt(peak, 0);
-    ck_assert_uint_le(peak, _i == 0 ? 2 * PUMP_READ_BYTES : 2 * PUMP_SHORT_READ_BYTES);
+    ck_assert_uint_le(peak, of_others == 0 ? 2 * PUMP_READ_BYTES : 2 * PUMP_SHORT_READ_BYTES);
     ck_assert_uint_eq(buffered, 0);
 }
 END_TEST
@@ -179,7 +187,7 @@ int main(void)
     TCase *tests = tcase_create("proxy");
 
     tcase_add_checked_fixture(tests, set_up, tear_down);
-    tcase_add_loop_test(tests, pump__passes_each_byte_once_and_holds_one_read_at_most, 0, 2);
+    tcase_add_loop_test(tests, pump__passes_each_byte_once_and_holds_one_read_at_most, 0, 4);
     tcase_add_test(tests, pump__passes_a_half_close_on_and_ends_after_the_last_reply);
     tcase_add_test(tests, pump__delivers_the_error_of_a_master_that_no_longer_reads);
     tcase_add_test(tests, introduction__is_accepted_only_by_the_reply_to_proxy_client);
