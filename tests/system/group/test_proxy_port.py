@@ -134,6 +134,35 @@ def _() -> None:
             equal(entry.stop(), 0)
 
 
+@test("many clients in one turn get their own replies, from a master that is listed by name, with the permissions of the manual")
+def _() -> None:
+    user = "link on >secret +psync +replconf +ping +info +proxy".split()
+    with Group(start=False, masteruser="link", masterauth="secret", user=user, **PATIENT) as group, contextlib.ExitStack() as stack:
+        for node in group.nodes:
+            node.options["group_nodes"] = [f"localhost:{listed.port}" for listed in group.nodes]
+        group.start()
+        _, entry = ready(group)
+        clients = [stack.enter_context(entry.connect_proxy()) for _ in range(150)]
+        equal({c.must("ACL", "WHOAMI") for c in clients}, {b"default"})
+        texts = [os.urandom(200 * i) for i in range(len(clients))]
+        entry.in_one_turn(clients, [encode(["ECHO", text]) for text in texts])
+        true([c.read()[1] for c in clients] == texts, "each client has its own reply")
+
+
+@test("a majority without a master answers waiting clients with an error, and stops listening")
+def _() -> None:
+    with Group(count=5, witnesses=3, proxy=True) as group:
+        ready(group)
+        witness = group.nodes[-1]
+        for node in group.data_nodes:
+            node.kill()
+        with witness.connect_proxy() as c:
+            fails(c, "MASTERDOWN", "PING")
+            true(c.closed_by_server(60), "the client is closed")
+        wait_until(lambda: is_refused(witness), 60, "the port is closed")
+        equal((figure(witness, "waiting_clients"), figure(witness, "connections_failed") > 0), (0, True))
+
+
 @test("maxclients of both nodes applies to forwarded clients, and a taken proxy port stops the start")
 def _() -> None:
     with Group(**PATIENT) as group:
