@@ -111,8 +111,9 @@ def _() -> None:
         write(master, "kept")
         for asked, words, copied in ((replica, [], master), (witness, [], master), (witness, ["--from-replicas"], replica),
                                      (replica, ["--one-node"], replica)):
+            must(copied, "CONFIG", "RESETSTAT")
             repository.backup(asked, *words)
-            true(f"node 1:{copied.address}," in (text := repository.run("show")), text)
+            true("cmdstat_snapshot|read" in copied.info("commandstats"), f"the files came from the right node with {words}")
         repository.run("backup", f"--port={witness.proxy_port}")
         true("witness" in (text := repository.backup(witness, "--one-node", status=1)), text)
         for how in ("--into-empty", "--keys=*"):
@@ -130,7 +131,7 @@ def _() -> None:
     equal(restored_steps(repository), ["kept"])
 
 
-@test("a restored folder never joins its old group, and founds a new one when all other nodes are empty")
+@test("a restored folder never joins its old group, and founds a new one, with the users of its moment, when all other nodes are empty")
 def _() -> None:
     need_tool()
     repository = Repository()
@@ -139,10 +140,17 @@ def _() -> None:
         master, restored = group.master(), group.replicas()[-1]
         old_id = group_id(master)
         write(master, "backed up")
+        must(master, "ACL", "SETUSER", "deleted")
+        must(master, "ACL", "SETUSER", "kept")
         repository.backup(master)
+        must(master, "ACL", "DELUSER", "deleted")
+        must(master, "ACL", "SETUSER", "added")
+        moment = now()
+        must(master, "ACL", "SETUSER", "later")
+        archived(master)
         restored.wipe()
         os.unlink(restored.log_path)
-        true("To found a new group" in (text := repository.run("restore", "latest", restored.folder)), text)
+        true("To found a new group" in (text := repository.run("restore", f"--until={moment}", "latest", restored.folder)), text)
         restored.start()
         wait_until(lambda: "data" in restored.info("group")["group_waiting_for"], 60, "the restored node says why it does not join")
         write(master, "old group")
@@ -152,6 +160,7 @@ def _() -> None:
             node.wipe()
         true(group.start() is restored and group_id(restored) != old_id, "the restored node has founded another group")
         write(restored, "new group")
+        equal(sorted(must(restored, "ACL", "USERS")), [b"added", b"default", b"kept"])
         repository.backup(restored)
         equal([(o["group_id"], o["origin"]) for o in owners(repository)], [(old_id, "original"), (group_id(restored), "restored")])
         equal(restored_steps(repository, "--until=latest", f"--owner={old_id}"), ["backed up", "old group"])

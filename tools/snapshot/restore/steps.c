@@ -150,7 +150,8 @@ static void group_print(const struct restore_folders *f, const struct layout *l)
         "folder on a node that is not a witness:\n",
         source_of(f, 0)->settings.group_name);
     start_print(f, l, 0, f->dir);
-    printf("For a trial as a single server, without passwords, users, TLS and archiving,\nstart it with: ");
+    printf("A start as a single server deletes the group's users from the folder.\n");
+    printf("For such a trial, without passwords, users, TLS and archiving,\nstart it with: ");
     trial_print(f, l, 0, f->dir);
 }
 
