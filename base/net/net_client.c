@@ -98,22 +98,30 @@ static enum err bind_source(struct net_client *c, const char *source, int family
         return OK;
     if ((status = getaddrinfo(source, NULL, &hints, &found)) != 0)
         return fail(c, NET_SOURCE, ERR_IO, gai_strerror(status));
+    /* The port is left to connect, which can use one port for several peers. */
+    (void)setsockopt(c->fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &(int){1}, sizeof(int));
     if (found->ai_family == family && bind(c->fd, found->ai_addr, found->ai_addrlen) != 0)
         e = fail(c, NET_SOURCE, ERR_IO, strerror(errno));
     freeaddrinfo(found);
     return e;
 }
 
+enum err net_client_begin(struct net_client *c, const struct sockaddr *to, const char *source)
+{
+    socklen_t size = to->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
+
+    TRY(open_socket(c, to->sa_family));
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    TRY(bind_source(c, source, to->sa_family));
+    return connect(c->fd, to, size) == 0 || errno == EINPROGRESS ? OK : fail_system(c, errno);
+}
+
 static enum err connect_tcp(struct net_client *c, const struct addrinfo *to, const char *source, msec_t timeout_ms)
 {
-    int on = 1, error = 0;
+    int error = 0;
     socklen_t size = sizeof error;
 
-    TRY(open_socket(c, to->ai_family));
-    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    TRY(bind_source(c, source, to->ai_family));
-    if (connect(c->fd, to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS)
-        return fail_system(c, errno);
+    TRY(net_client_begin(c, to->ai_addr, source));
     TRY(wait_for(c, POLLOUT, timeout_ms));
     if (getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)
         error = errno;

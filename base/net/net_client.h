@@ -48,6 +48,10 @@ struct net_address {
 /* Tries the host's addresses in the resolver's order, each with the whole timeout. The lookup itself cannot be interrupted. */
 enum err net_client_connect(struct net_client *c, const struct net_address *to, msec_t timeout_ms) WARN_UNUSED;
 
+/* For an event loop: only begins a TCP connection. c->fd becomes writable when that has ended, and is -1 if no socket could be made. */
+struct sockaddr;
+enum err net_client_begin(struct net_client *c, const struct sockaddr *to, const char *source) WARN_UNUSED;
+
 /* Does the TLS handshake. The context decides which certificates are accepted; the caller may free it afterwards. */
 enum err net_client_start_tls(struct net_client *c, struct ssl_ctx_st *context, const char *server_name, msec_t timeout_ms) WARN_UNUSED;
 

@@ -1,5 +1,5 @@
 /*
- * forwarder.c - the event loop of a forwarder. It uses epoll directly, because with edge-triggered events backpressure needs no system call.
+ * forwarder.c - the event loop of a forwarder. It uses edge-triggered epoll, so that backpressure needs no system call.
  *
  * Only tunnels that have a deadline are visited by the clock, so idle connections cost no processor time.
  */

@@ -18,7 +18,7 @@ enum introduction {
     INTRODUCTION_NODE_REFUSED,   /* the login has failed, or the replies make no sense; the error is for the log */
 };
 
-/* Judges all that the master has sent. `logs_in`: AUTH was sent first. *error borrows the line that explains a refusal, without its dash. */
+/* Judges all that the master has sent. `logs_in`: AUTH was sent first. *error borrows the error of a refusal, without its dash. */
 enum introduction introduction_judge(const struct buf *replies, bool logs_in, struct slice *error);
 
 #endif

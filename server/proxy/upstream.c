@@ -4,6 +4,7 @@
 #include "server/proxy/upstream.h"
 
 #include "base/clock.h"
+#include "base/net/net_client.h"
 #include "base/words.h"
 #include "server/client/clients.h"
 #include "server/client/peer.h"
@@ -15,7 +16,6 @@
 #include "server/node/node.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -82,19 +82,15 @@ static enum err find_address(struct upstream *u, uint16_t port, union address *o
     return OK;
 }
 
-/* An address of the other family is ignored. The port is left to connect, which can use one port for several peers. */
-static enum err bind_source(struct config *config, int fd, sa_family_t family)
+static enum err begin_tcp(struct config *config, const union address *to, struct pump_end *master)
 {
-    union address source = {.v6 = {.sin6_family = family}};
-    void *ip = family == AF_INET ? (void *)&source.v4.sin_addr : (void *)&source.v6.sin6_addr;
-    struct buf text = {0};
-    bool is_set = inet_pton(family, config_string(config, "bind-source-addr", &text), ip) == 1;
+    struct net_client net = {.fd = -1};
+    struct buf source = {0};
+    enum err e = net_client_begin(&net, &to->any, config_string(config, "bind-source-addr", &source));
 
-    buf_free(&text);
-    if (!is_set)
-        return OK;
-    (void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &(int){1}, sizeof(int));
-    return bind(fd, &source.any, sizeof source) == 0 ? OK : err_set(ERR_IO, "bind-source-addr: %s", strerror(errno));
+    buf_free(&source);
+    master->fd = net.fd;
+    return e != OK && net.failure == NET_SOURCE ? err_context(e, "bind-source-addr") : e;
 }
 
 /* The certificates of the ports are in memory, so this works while the disk hangs. */
@@ -119,15 +115,10 @@ enum err upstream_connect(struct upstream *u, struct pump *p)
     if (port == 0)
         return err_set(ERR_INVALID, "the master has no %s", encrypts ? "tls-port" : "port");
     TRY(find_address(u, port, &to));
-    p->master.fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (p->master.fd < 0)
-        return err_set(errno == EMFILE || errno == ENFILE ? ERR_BUSY : ERR_IO, "%s", strerror(errno));
+    TRY(begin_tcp(node_config(u->node), &to, &p->master));
     if (limits.files_last != 0 && (uint64_t)p->master.fd >= limits.files_last)
         return ERR_BUSY;
     peer_options(p->master.fd, limits.keepalive_s);
-    TRY(bind_source(node_config(u->node), p->master.fd, to.any.sa_family));
-    if (connect(p->master.fd, &to.any, sizeof to) != 0 && errno != EINPROGRESS)
-        return err_set(ERR_IO, "%s", strerror(errno));
     return encrypts ? begin_tls(u->node, &p->master) : OK;
 }
 
