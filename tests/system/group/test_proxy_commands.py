@@ -7,7 +7,7 @@ from harness.group import Group
 from harness.runner import test, true
 from harness.server import SYSTEM, Server, redis, wait_until
 
-STEP = int(os.environ.get("CAIRN_STEP", "9"))
+STEP = int(os.environ.get("CAIRN_STEP", "13"))
 SHOW_REPLICAS = ("WAIT 0 10", "!ROLE")      # the master of a group has replicas, and the reference has none
 
 
