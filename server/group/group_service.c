@@ -48,6 +48,7 @@ struct group_service {
     msec_t stepped_ms;                    /* 0: never */
     msec_t served_ms;                     /* when a master was last seen to serve; 0: never */
     char last_master[GROUP_VIEW_ID_SIZE]; /* the id of that master */
+    bool has_master_role;                 /* clients may have been sent here, and told that this node is a master */
 };
 
 /* ---- Publishing ---- */
@@ -76,6 +77,17 @@ static size_t close_clients(struct clients *clients)
     return count;
 }
 
+/* Sentinel clients check the role only when they connect. One that did so after the term ended would stay with a replica for good. */
+static void close_clients_on_demotion(struct group_service *s)
+{
+    if (!node_is_replica(s->node)) {
+        s->has_master_role |= s->view.master != GROUP_VIEW_NOBODY && s->view.master == s->view.myself;
+    } else if (s->has_master_role) {
+        s->has_master_role = false;
+        (void)close_clients(node_clients(s->node));
+    }
+}
+
 /* Under the lock. The gate closes first, so that no client can begin to wait after the others have been closed. */
 static void publish(struct group_service *s)
 {
@@ -91,6 +103,7 @@ static void publish(struct group_service *s)
     }
     if (term != before && term != 0)
         log_event(LOG_NOTICE, "group_master_began term=%llu", (unsigned long long)term);
+    close_clients_on_demotion(s);
 }
 
 /* ---- From the report to the view ---- */

@@ -148,6 +148,24 @@ def _() -> None:
         wait_until(is_truthful, 60, "the port names the new master or is closed")
 
 
+@test("a client that passed its role check on a master without a term is closed when that node becomes a replica")
+def _() -> None:
+    with new_group() as group:
+        old = group.master()
+        for node in group.others(old):
+            node.kill()
+        wait_until(lambda: "group_master_ended" in old.log_tail(100), 60, "the master has closed its clients")
+        with old.connect() as c:
+            equal(c.must("ROLE")[0], b"master")
+            old.pause()
+            for node in group.others(old):
+                node.start()
+            group.master(group.others(old))
+            old.resume()
+            group.wait_healthy()
+            true(c.closed_by_server(30), "the client stays connected to a replica")
+
+
 def connect_tls(node: GroupNode, with_certificate: bool = True) -> Connection:
     context = ssl.create_default_context(cafile=node.options["tls_ca_cert_file"])
     context.check_hostname = False
