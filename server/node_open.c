@@ -34,6 +34,7 @@
 #include "persistence/vfs_watched.h"
 #include "persistence/wal.h"
 #include "server/acl/acl.h"
+#include "server/acl/acl_group.h"
 #include "server/cluster/cluster_info.h"
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
@@ -312,6 +313,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     scripts_report(n);
     if ((e = acl_open(n, &n->acl)) != OK)
         goto fail;
+    n->replay_mark = acl_group_replay;
     n->pubsub = pubsub_new(n);
     watch_gauge_add(n->watch, "migrate_cached_sockets", remotes_gauge, n->remotes);
     cluster_info_add(n->watch, n);

@@ -84,31 +84,38 @@ static void bury(struct acl *a, struct acl_user *u, struct session *caller)
     close_connections(a, u, caller);
 }
 
+enum err acl_rules_after(const struct rules *before, const struct slice *words, size_t count, bool all_channels, struct rules **out)
+{
+    struct rules *r = before != NULL ? rules_copy(before) : rules_new(all_channels);
+    struct buf wrong = {0};
+    enum err e = rules_change_all(r, words, count, all_channels, &wrong);
+
+    if (e == OK)
+        *out = r;
+    else
+        rules_unref(r);
+    if (e != OK && e != ERR_SYNTAX)
+        (void)err_context(e, "Error in ACL SETUSER modifier '%.*s'", (int)(wrong.size < 128 ? wrong.size : 128), (const char *)wrong.data);
+    buf_free(&wrong);
+    return e == OK ? OK : ERR_INVALID;
+}
+
 enum err acl_set(struct acl *a, struct slice name, const struct slice *words, size_t count, struct session *caller)
 {
     bool all_channels = acl_channels_default(a);
-    struct buf wrong = {0};
     struct acl_user *u;
-    struct rules *r;
+    struct rules *r = NULL;
     enum err e;
 
     TRY(acl_name_check(name));
     pthread_mutex_lock(&a->lock);
     u = users_find(&a->users, name);
-    r = u != NULL ? rules_copy(atomic_load(&u->rules)) : rules_new(all_channels);
-    e = rules_change_all(r, words, count, all_channels, &wrong);
-    if (e == OK && u == NULL) {
+    e = acl_rules_after(u != NULL ? atomic_load(&u->rules) : NULL, words, count, all_channels, &r);
+    if (e == OK && u == NULL)
         e = users_add(&a->users, acl_user_new(name, r));
-    } else if (e == OK) {
+    else if (e == OK)
         publish_rules(a, u, r, caller);
-    } else {
-        rules_unref(r);
-        if (e != ERR_SYNTAX)
-            (void)err_context(e, "Error in ACL SETUSER modifier '%.*s'", (int)(wrong.size < 128 ? wrong.size : 128),
-                              (const char *)wrong.data);
-    }
     pthread_mutex_unlock(&a->lock);
-    buf_free(&wrong);
     return e == OK ? OK : ERR_INVALID;
 }
 
@@ -180,28 +187,45 @@ static enum err default_add(struct acl *a, struct users *t)
     return users_add(t, acl_user_new(ACL_DEFAULT_USER, r));
 }
 
-enum err acl_load(struct acl *a, struct session *caller, struct buf *why)
+enum err acl_read_file(struct acl *a, struct users *out, struct buf *why)
 {
-    struct users now = {0};
+    TRY(acl_file_read(a->file, acl_channels_default(a), out, why));
+    if (default_add(a, out) == OK)
+        return OK;
+    buf_append_str(why, err_text());
+    users_free(out);
+    return ERR_INVALID;
+}
 
-    TRY(acl_file_read(a->file, acl_channels_default(a), &now, why));
-    TRY(default_add(a, &now));
+void acl_install(struct acl *a, struct users *now, struct session *caller)
+{
     pthread_mutex_lock(&a->lock);
     for (size_t i = 0; i < a->users.count; i++) {
-        struct acl_user *old = a->users.all[i], **place = users_place(&now, acl_user_name(old));
+        struct acl_user *old = a->users.all[i], **place = users_place(now, acl_user_name(old));
 
         if (place == NULL) {
             bury(a, old, caller);
             continue;
         }
+        if (*place == old)
+            continue;
         /* The user stays, and so do its connections. */
         publish_rules(a, old, rules_ref(atomic_load(&(*place)->rules)), caller);
         acl_user_unref(*place);
         *place = acl_user_ref(old);
     }
     users_free(&a->users);
-    a->users = now;
+    a->users = *now;
     pthread_mutex_unlock(&a->lock);
+    *now = (struct users){0};
+}
+
+enum err acl_load(struct acl *a, struct session *caller, struct buf *why)
+{
+    struct users now = {0};
+
+    TRY(acl_read_file(a, &now, why));
+    acl_install(a, &now, caller);
     return OK;
 }
 
@@ -525,8 +549,10 @@ static enum err users_open(struct acl *a)
         TRY(users_of_settings(node_config(a->node), &a->users));
     }
     TRY(default_add(a, &a->users));
-    if (node_config(a->node) != NULL)
+    if (node_config(a->node) != NULL) {
+        TRY(acl_group_open(a));
         warn_of_requirepass(a);
+    }
     return OK;
 }
 
@@ -562,6 +588,7 @@ void acl_free(struct acl *a)
 {
     if (a == NULL)
         return;
+    acl_group_free(a->group);
     users_free(&a->users);
     denials_free(a->denials);
     pthread_mutex_destroy(&a->saving);

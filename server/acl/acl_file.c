@@ -42,8 +42,7 @@ static enum err user_read(struct users *t, struct slice name, const struct slice
 
 /* ---- The file ---- */
 
-/* Words are borrowed from the line; the array is the caller's. */
-static size_t words_split(struct slice line, struct slice **words)
+size_t acl_line_split(struct slice line, struct slice **words)
 {
     size_t count = 0, capacity = 16;
 
@@ -131,7 +130,7 @@ static void lines_read(const char *name, struct slice text, bool all_channels, s
         if (text_utf8_end(p.line) != p.line.size)
             log_event(LOG_WARNING, "%s, line %zu: the line is not valid UTF-8 and is used unchanged. Check the file's encoding", name,
                       p.number);
-        p.count = words_split(p.line, &p.words);
+        p.count = acl_line_split(p.line, &p.words);
         if (!line_read(out, &p, all_channels, why)) {
             if ((lookalike = text_lookalike(p.line, NULL)) != NULL)
                 buf_append_format(why, " (the line has %s)", lookalike);
@@ -175,7 +174,7 @@ enum err acl_file_read(const char *file, bool all_channels, struct users *out, s
     return e;
 }
 
-static void line_write(void *context, struct slice name, const struct rules *r)
+void acl_line_write(void *context, struct slice name, const struct rules *r)
 {
     struct buf *out = context;
 
@@ -192,7 +191,7 @@ enum err acl_save(struct acl *a)
     enum err e;
 
     pthread_mutex_lock(&a->saving);
-    acl_each(a, line_write, &text);
+    acl_each(a, acl_line_write, &text);
     if ((e = user_file_replace(a->file, buf_slice(&text))) != OK)
         log_event(LOG_WARNING, "acl: cannot save the users: file=%s error=\"%s\"", a->file, err_text());
     pthread_mutex_unlock(&a->saving);

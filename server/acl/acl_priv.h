@@ -25,6 +25,7 @@ struct users { /* by name */
 struct acl {
     struct node *node;
     struct denials *denials;
+    struct acl_group *group; /* NULL unless this is a data node of a replica group */
     char *file;              /* aclfile; relative to the data folder, where the process runs; NULL: none */
     acl_rules_changed *changed;
     void *changed_context;
@@ -53,7 +54,24 @@ void users_free(struct users *t);
 /* ERR_INVALID with a text. */
 enum err acl_name_check(struct slice name) WARN_UNUSED;
 
+/* ---- users_change.c; nothing here takes a lock ---- */
+void users_print(const struct users *t, struct buf *out); /* appends the change that makes any table equal to t */
+void users_print_deletion(struct slice name, struct buf *out);
+/* ERR_INVALID with a text: the change is malformed, and a part of it may have been applied. */
+enum err users_change(struct users *t, struct slice change) WARN_UNUSED;
+
+/* ---- acl_group.c ---- */
+
+/* Replaces the users of the configuration by those of the group, if the store has them. */
+enum err acl_group_open(struct acl *a) WARN_UNUSED;
+void acl_group_free(struct acl_group *g); /* accepts NULL */
+
 /* ---- acl_file.c ---- */
+
+/* Returns the number of words, which are borrowed from the line. The caller frees the array. */
+size_t acl_line_split(struct slice line, struct slice **words);
+/* Appends "user NAME RULE ..." and a line feed to the struct buf in `context`. */
+void acl_line_write(void *context, struct slice name, const struct rules *r);
 
 /* The users of such a file's text. ERR_INVALID: why has all that is wrong, with the file's name and the lines. */
 enum err acl_file_parse(const char *name, struct slice text, bool all_channels, struct users *out, struct buf *why) WARN_UNUSED;
@@ -68,6 +86,15 @@ enum err acl_settings_read(struct config *c, bool all_channels, struct users *ou
  */
 enum err acl_settings_write(struct acl *a, const struct rules *standard, struct slice included, struct buf *out) WARN_UNUSED;
 
+/* ---- acl.c ---- */
+
 bool acl_channels_default(const struct acl *a);
+/* New rules: the words of ACL SETUSER applied to `before`, or to a new user if that is NULL. ERR_INVALID with the text for the client. */
+enum err acl_rules_after(const struct rules *before, const struct slice *words, size_t count, bool all_channels,
+                         struct rules **out) WARN_UNUSED;
+/* The users that ACL LOAD would give. ERR_INVALID: why has the reason. */
+enum err acl_read_file(struct acl *a, struct users *out, struct buf *why) WARN_UNUSED;
+/* Makes `now` the table and empties it. Users that stay keep their connections. */
+void acl_install(struct acl *a, struct users *now, struct session *caller);
 
 #endif

@@ -86,6 +86,7 @@ struct node {
     atomic_uint_fast64_t objects_share, stream_node_entries;
     atomic_uint_fast64_t memory_total; /* what maxmemory stands for, bytes; 0: not known yet */
     atomic_uint_fast64_t machine_bytes; /* the memory of the machine or container (oversize.c); 0: not asked yet */
+    enum err (*replay_mark)(struct node *n, lsn_t position, struct slice mark); /* sees each mark during recovery; may be NULL */
     node_exec_guard *exec_guard;
     void *exec_guard_context;
     struct node_admit_hook admit[NODE_HOOKS_MAX];

@@ -16,6 +16,7 @@ room(server_replication
         state/repl_state.c
         state/repl_tail_sum.c
         state/repl_unapplied.c
+        state/repl_users.c
         state/repl_verify.c
         state/replica_list.c
         state/rewind_log.c
@@ -61,5 +62,5 @@ room(server_replication
         repl_info.c
         repl_role.c
         repl_successor.c
-    USES base engine_set engine_type engine_key engine_store persistence persistence_rdb cluster server_conf server_node server_client server_run server_net server_stat server_pubsub server_script
+    USES base engine_set engine_type engine_key engine_store persistence persistence_rdb cluster server_conf server_node server_client server_run server_net server_stat server_acl server_pubsub server_script
     LIBRARIES PkgConfig::LIBUV Threads::Threads)

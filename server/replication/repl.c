@@ -15,6 +15,7 @@
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/state/repl_ledger.h"
+#include "server/replication/state/repl_users.h"
 #include "server/replication/state/repl_verify.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"
@@ -210,6 +211,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     repl_dialect_open(r);
     repl_verify_open(r);
     repl_ledger_open(r);
+    repl_users_open(r);
     repl_copy_open(r);
     repl_marks_open(r);
     repl_master_open(r);

@@ -73,6 +73,12 @@ void call_log_first_words(struct call *c, struct obj *o, size_t count);
  */
 bool call_is_overtaken(const struct call *c);
 
+/*
+ * For a command without keys that finds out while it runs that it has to write to the log. Checks it as a write, and makes its reply
+ * wait for the commit. ERR_REPLIED, or ERR_BUSY while writes are paused. The command must return these without a change.
+ */
+enum err call_admit_write(struct call *c) WARN_UNUSED;
+
 /* True while a client that has waited is served: then a key of another type is no error, the wait goes on. */
 bool call_was_blocked(const struct call *c);
 

@@ -391,6 +391,25 @@ bool call_is_overtaken(const struct call *c)
     return ((c->command->flags & FACT_WRITE) != 0 && node_is_replica(c->node)) || held(c->executor, s, c->command, c->argv, c->argc);
 }
 
+enum err call_admit_write(struct call *c)
+{
+    struct executor *x = c->executor;
+    struct session *s = c->session;
+    struct command as_write = *c->command;
+
+    as_write.flags |= FACT_WRITE;
+    if (node_loading(c->node, NULL))
+        return reply_error(c, "LOADING Redis is loading the dataset in memory");
+    if (!s->in_exec && held(x, s, &as_write, c->argv, c->argc)) {
+        x->held = true;
+        return ERR_BUSY;
+    }
+    if (s->era == 0) /* else its transaction has a ticket. A change of the role after the checks below makes the ticket void */
+        TRY(execute_take_ticket(s, c->reply));
+    TRY(execute_admit(x, s, &as_write, c->argv, c->argc, c->reply));
+    return node_is_replica(c->node) ? reply_error(c, "READONLY You can't write against a read only replica.") : OK;
+}
+
 void execute_settle(struct session *s, struct buf *out, size_t mark)
 {
     if (s->asking > 0 && !s->multi.open) /* ASKING in front of MULTI holds up to EXEC */

@@ -394,6 +394,8 @@ enum err replay_apply_mark(struct node *n, const struct recovery_effect *effect)
     struct replay *r;
     enum err e;
 
+    if (n->replay_mark != NULL)
+        TRY(n->replay_mark(n, effect->lsn, effect->text));
     if (!mentions_function(effect->text))
         return OK;
     r = replay_new(n);

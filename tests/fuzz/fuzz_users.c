@@ -2,7 +2,7 @@
  * fuzz_users.c - hostile rules. The first byte chooses:
  *
  *   0  lines are the words of ACL SETUSER
- *   1  the rest is an ACL file
+ *   1  the rest is an ACL file, and also a change of the users of a group
  *
  * Whatever is accepted must be accepted again as it is written down, and give the same text; and commands can be checked by it.
  */
@@ -35,6 +35,14 @@ static void write_and_read(const struct users *t)
         abort();
     for (size_t i = 0; i < read.count; i++)
         line_add(&again, acl_user_name(read.all[i]), atomic_load(&read.all[i]->rules));
+    if (!slice_equal(buf_slice(&text), buf_slice(&again)))
+        abort();
+    buf_clear(&text);
+    buf_clear(&again);
+    users_print(t, &text); /* as a group replicates them */
+    if (users_change(&read, buf_slice(&text)) != OK && users_find(t, ACL_DEFAULT_USER) != NULL)
+        abort();
+    users_print(&read, &again);
     if (!slice_equal(buf_slice(&text), buf_slice(&again)))
         abort();
     users_free(&read);
@@ -86,6 +94,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         set_user(slice_of(data + 1, size - 1));
     else if (acl_file_parse("f", slice_of(data + 1, size - 1), false, &t, &why) == OK)
         write_and_read(&t);
+    if (data[0] % 2 == 1)
+        (void)!users_change(&t, slice_of(data + 1, size - 1));
     users_free(&t);
     buf_free(&why);
     return 0;

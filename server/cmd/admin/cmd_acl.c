@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "server/acl/acl.h"
+#include "server/acl/acl_group.h"
 #include "server/acl/denials.h"
 #include "server/cmd/client/cmd_client.h"
 #include "server/cmd/common/args.h"
@@ -143,6 +144,8 @@ static enum err getuser(struct call *c) /* ACL GETUSER name */
 
 static enum err setuser(struct call *c) /* ACL SETUSER name [rule ...] */
 {
+    if (acl_is_shared(acl_of(c)))
+        return acl_group_setuser(c);
     if (acl_set(acl_of(c), c->argv[2], c->argv + 3, c->argc - 3, c->session) != OK)
         return reply_error(c, "ERR %s", err_text());
     return reply_ok(c);
@@ -155,6 +158,8 @@ static enum err deluser(struct call *c) /* ACL DELUSER name [name ...] */
     for (size_t i = 2; i < c->argc; i++)
         if (slice_equal(c->argv[i], SLICE_LITERAL("default")))
             return reply_error(c, "ERR The 'default' user cannot be removed");
+    if (acl_is_shared(acl_of(c)))
+        return acl_group_deluser(c);
     for (size_t i = 2; i < c->argc; i++)
         deleted += acl_delete(acl_of(c), c->argv[i], c->session) == OK;
     return reply_int(c, deleted);
@@ -173,6 +178,8 @@ static enum err load(struct call *c) /* ACL LOAD */
 {
     if (!acl_has_file(acl_of(c)))
         return no_file(c);
+    if (acl_is_shared(acl_of(c)))
+        return acl_group_load(c);
     if (acl_load(acl_of(c), c->session, c->scratch) != OK)
         return reply_error(c, "ERR %.*s", (int)c->scratch->size, (const char *)c->scratch->data);
     return reply_ok(c);

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/num.h"
 #include "engine/store/damage.h"
+#include "server/acl/acl_group.h"
 #include "server/client/clients.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_copy_state.h"
@@ -95,11 +96,17 @@ static enum err acknowledge(struct repl *r, struct call *c, const struct repl_ac
 
     if (!p->has_acked) { /* before anything counts this acknowledgement */
         TRY(repl_copy_shared(r, c->executor->may_wait || c->session->in_exec)); /* EXEC may have written, and cannot run again */
+        if (p->sync.term != 0)
+            TRY(acl_group_repeat(node_acl(r->node), c->executor->may_wait || c->session->in_exec, &p->counts_from));
         repl_ledger_repeat(r);
     }
     p->has_acked = true;
-    if (p->sync.term != 0)
-        repl_sync_acknowledged(r, p, ack);
+    if (p->sync.term != 0) {
+        struct repl_ack counted = *ack;
+
+        counted.fsynced = ack->fsynced >= p->counts_from ? ack->fsynced : 0;
+        repl_sync_acknowledged(r, p, &counted);
+    }
     pthread_mutex_lock(&r->list.lock);
     if (ack->acked > p->acked)
         p->acked = ack->acked;

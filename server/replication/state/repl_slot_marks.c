@@ -14,6 +14,7 @@
 #include "base/words.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_state.h"
+#include "server/replication/state/repl_users.h"
 #include "server/replication/state/repl_verify.h"
 
 enum { MARK_BYTES_MAX = 1 << 20 };
@@ -91,6 +92,7 @@ void repl_note_ping(struct repl *r, struct slice message)
 {
     repl_verify_note_ping(r, message);
     repl_ledger_note_ping(r, message);
+    repl_users_note_ping(r, message);
     for (int i = 0; i < REPL_MARKS; i++) {
         const size_t size = strlen(prefixes[i]);
 

@@ -35,6 +35,7 @@ struct replica {
     struct replica *next;
     struct client *client; /* a reference */
     bool has_acked;        /* the session's own */
+    lsn_t counts_from;     /* the session's own: before this position the replica may lack the group's users (acl_group.h) */
     /* Under the list's lock */
     int port;             /* REPLCONF listening-port */
     char ip[REPL_IP_MAX]; /* REPLCONF ip-address; "" */
