@@ -50,6 +50,8 @@ const char *scripts_busy(struct node *n);
 
 /* DEBUG SET-DISABLE-DENY-SCRIPTS: scripts may also call what they must not (DEBUG itself), for tests. */
 void scripts_allow_all(struct node *n, bool allow);
+/* For tests: how long FUNCTION LOAD may run the text of a library. 0 restores the default. */
+void scripts_set_load_timeout(struct node *n, msec_t timeout_ms);
 
 /* Looks after scripts that run for long, about ten times a second. */
 void scripts_tick(void *node, msec_t now_ms);

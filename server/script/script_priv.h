@@ -89,6 +89,7 @@ struct scripts {
     pthread_mutex_t lock;
     struct interpreter *interpreters; /* Under the lock: all of them */
     atomic_int_fast64_t threshold_ms; /* busy-reply-threshold */
+    atomic_int_fast64_t load_timeout_ms; /* for running the text of a new library */
     uint64_t machine_bytes;
     uint64_t random_secret; /* random.c */
     atomic_size_t memory_max; /* a quarter of maxmemory: for an interpreter, for a text that one of its libraries makes, for a reply */

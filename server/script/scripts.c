@@ -15,6 +15,8 @@
 #include "server/script/vm/legacy/depth.h"
 #include "server/stat/watch.h"
 
+enum { LOAD_TIMEOUT_MS = 500 };
+
 /* maxmemory is 0 if none is set. */
 static void limit_memory(struct scripts *s, int64_t maxmemory)
 {
@@ -30,6 +32,7 @@ struct scripts *scripts_new(struct node *n)
     struct scripts *s = xcalloc(1, sizeof *s);
 
     s->node = n;
+    atomic_init(&s->load_timeout_ms, LOAD_TIMEOUT_MS);
     s->machine_bytes = machine_here().memory_bytes;
     check(getrandom(&s->random_secret, sizeof s->random_secret, 0) == sizeof s->random_secret);
     s->cache = cache_new(n);
@@ -58,6 +61,11 @@ void scripts_free(struct scripts *s)
     libraries_free(s->libraries);
     pthread_mutex_destroy(&s->lock);
     free(s);
+}
+
+void scripts_set_load_timeout(struct node *n, msec_t timeout_ms)
+{
+    atomic_store(&node_scripts(n)->load_timeout_ms, timeout_ms > 0 ? timeout_ms : LOAD_TIMEOUT_MS);
 }
 
 void scripts_allow_all(struct node *n, bool allow)

@@ -23,7 +23,6 @@
 
 enum {
     LOOK_MS = 10,
-    LOAD_MS_MAX = 500,      /* the text of a new library */
     STOP_MS_MAX = 10000,    /* a script that has written something, at the end of the server */
     SHOWN_WORDS_MAX = 32,   /* of its command, in FUNCTION STATS */
     SHOWN_BYTES_MAX = 1024, /* of each of them */
@@ -115,7 +114,7 @@ static void look(lua_State *lua, lua_Debug *where)
     unhook(lua);
     interpreter_collect(it, lua);
     if (run == NULL) {
-        if (it->has_load_timeout && age_ms(it) > LOAD_MS_MAX)
+        if (it->has_load_timeout && age_ms(it) > atomic_load(&it->scripts->load_timeout_ms))
             luaL_error(lua, "FUNCTION LOAD timeout");
         return;
     }

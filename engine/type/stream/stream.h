@@ -79,5 +79,7 @@ struct stream_trim {
 enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t more) WARN_UNUSED;
 /* A read error leaves a valid stream from which *removed entries are gone. The caller must log that. */
 enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t *removed) WARN_UNUSED;
+/* For tests: lowers the number of entries from which a trim deletes them as one range, in the whole process. 0 restores it. */
+void stream_trim_set_range_least(uint64_t entries);
 
 #endif

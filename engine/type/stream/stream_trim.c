@@ -6,6 +6,8 @@
  * (2) Where groups are asked, each entry costs a look-up for each of them.
  * (3) Redis lets go of whole nodes if it may (~). stream_node.c finds where they would end.
  */
+#include <stdatomic.h>
+
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/move.h"
@@ -25,6 +27,13 @@ enum {
     ANEW_TIMES = 4,            /* to copy a row takes as long as to remove so many */
     ANEW_BYTES_MAX = 16 << 20, /* of what stays: it is copied, and written before the reply */
 };
+
+static _Atomic uint64_t range_least = RANGE_LEAST;
+
+void stream_trim_set_range_least(uint64_t entries)
+{
+    atomic_store(&range_least, entries > 0 && entries < RANGE_LEAST ? entries : RANGE_LEAST);
+}
 
 /* ---- How many ---- */
 
@@ -211,7 +220,7 @@ static enum err remove_first_anew(struct txn *t, struct obj *o, uint64_t gone)
     struct rest r = {0};
     enum err e;
 
-    if (gone < ANEW_LEAST || stays > gone / ANEW_TIMES || stays > RANGE_LEAST / ANEW_TIMES)
+    if (gone < ANEW_LEAST || stays > gone / ANEW_TIMES || stays > atomic_load(&range_least) / ANEW_TIMES)
         return ERR_NOT_FOUND;
     TRY(rest_begin(t, o, stays, &head.first));
     from = stream_entry_name(head.first);
@@ -407,7 +416,7 @@ static enum err remove_oldest(struct txn *t, struct obj *o, uint64_t n)
     enum err e = n > 0 ? remove_first_anew(t, o, n) : OK;
 
     if (e == ERR_NOT_FOUND)
-        e = n >= RANGE_LEAST ? remove_first_range(t, o, n) : remove_first(t, o, n);
+        e = n >= atomic_load(&range_least) ? remove_first_range(t, o, n) : remove_first(t, o, n);
     if (e == OK && obj_count(o) == 0)
         stream_nodes_note(o, 0);
     return e == OK ? stream_spans_trimmed(t, o, n) : e;

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/store/store.h"
+#include "engine/type/stream/stream.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cmd/admin/debug_keys.h"
@@ -89,6 +90,24 @@ static enum err debug_frame_limit(struct call *c) /* DEBUG FRAME-LIMIT bytes */
 
     TRY(arg_i64(c, 2, &bytes));
     set_frame_limit(node_set(c->node), (uint64_t)bytes);
+    return reply_ok(c);
+}
+
+static enum err debug_load_timeout(struct call *c) /* DEBUG FUNCTION-LOAD-TIMEOUT ms */
+{
+    int64_t ms;
+
+    TRY(arg_i64(c, 2, &ms));
+    scripts_set_load_timeout(c->node, ms);
+    return reply_ok(c);
+}
+
+static enum err debug_trim_range(struct call *c) /* DEBUG STREAM-TRIM-RANGE entries */
+{
+    int64_t entries;
+
+    TRY(arg_i64(c, 2, &entries));
+    stream_trim_set_range_least((uint64_t)entries);
     return reply_ok(c);
 }
 
@@ -302,6 +321,10 @@ static enum err help(struct call *c) /* DEBUG HELP */
         "    Limit transactions and elements as on a machine with <bytes> of memory. 0 restores the real limits.",
         "FRAME-LIMIT <bytes>",
         "    Lower the most that one transaction may write to the log. 0 restores it.",
+        "FUNCTION-LOAD-TIMEOUT <milliseconds>",
+        "    Change how long FUNCTION LOAD may take. 0 restores it.",
+        "STREAM-TRIM-RANGE <entries>",
+        "    Lower the size from which a trim deletes its entries as one range. 0 restores it.",
         "LOG <message>",
         "    Write <message> to the server log.",
         "OBJECT <key>",
@@ -364,6 +387,8 @@ static const struct {
     {"FLUSH-STORE", 2, 3, debug_flush_store, INSIDE_APART},
     {"HOLD-MOVES", 3, 3, debug_hold_moves, INSIDE_KEYS},
     {"FRAME-LIMIT", 3, 3, debug_frame_limit, INSIDE_KEYS},
+    {"FUNCTION-LOAD-TIMEOUT", 3, 3, debug_load_timeout, INSIDE_KEYS},
+    {"STREAM-TRIM-RANGE", 3, 3, debug_trim_range, INSIDE_KEYS},
     {"MACHINE-MEMORY", 3, 3, debug_machine_memory, INSIDE_KEYS},
     {"RELOAD", 2, SIZE_MAX, debug_reload, INSIDE_APART},
     {"LOADAOF", 2, 2, debug_loadaof, INSIDE_APART},

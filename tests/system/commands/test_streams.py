@@ -58,11 +58,16 @@ def _():
             equal(dump.differences(dump.dump(ours), dump.dump(theirs), entries_read=False), [], f"turn {turn}")
 
 
-@test("trims of more than 100,000 entries leave what they leave in Redis, also on replicas and after kill -9", seconds=240)
-def _():
-    fill = "for i = ARGV[1], ARGV[1] + 9999 do redis.call('XADD', KEYS[1], i, 'f', string.rep('v', i % 90)) end"
+def check_trims_by_range(unit: int) -> None:
+    """The servers delete ten units of entries or more as one range."""
+    def set_threshold(*nodes: Server) -> None:
+        for node in nodes:
+            with node.connect() as c:
+                c.must("DEBUG", "STREAM-TRIM-RANGE", 10 * unit)
+
+    fill = f"for i = ARGV[1], ARGV[1] + {unit - 1} do redis.call('XADD', KEYS[1], i, 'f', string.rep('v', i % 90)) end"
     questions = [("XLEN", "s"), ("XRANGE", "s", "-", "+", "COUNT", 3), ("XREVRANGE", "s", "+", "-", "COUNT", 3), ("XPENDING", "s", "g"),
-                 ("XDEL", "s", 5, 110_000, 200_000), ("DEBUG", "DIGEST")]
+                 ("XDEL", "s", 5, 11 * unit, 20 * unit), ("DEBUG", "DIGEST")]
     small = {"maxmemory": "32mb", "enable_debug_command": "yes"}
     with Server(maxdata="1gb", **small) as server, redis(enable_debug_command="yes", appendonly="no") as reference, \
             Server(replicaof=("127.0.0.1", server.port), **small) as replica:
@@ -70,11 +75,13 @@ def _():
             with server.connect(timeout=120) as ours, reference.connect(timeout=120) as theirs:
                 equal(ours.pipeline(commands), theirs.pipeline(commands), str(commands[0])[:80])
 
-        both(*[("EVAL", fill, 1, "s", first) for first in range(1, 400_000, 10_000)])
-        both(("XGROUP", "CREATE", "s", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "COUNT", 30_000, "STREAMS", "s", ">"))
-        both(("MULTI",), ("XDEL", "s", 7), ("XTRIM", "s", "MAXLEN", 280_000), ("XDEL", "s", 8), ("EXEC",), *questions)
+        set_threshold(server, replica)
+        both(*[("EVAL", fill, 1, "s", first) for first in range(1, 40 * unit, unit)])
+        both(("XGROUP", "CREATE", "s", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "COUNT", 3 * unit, "STREAMS", "s", ">"))
+        both(("MULTI",), ("XDEL", "s", 7), ("XTRIM", "s", "MAXLEN", 28 * unit), ("XDEL", "s", 8), ("EXEC",), *questions)
         server.restart(kill=True)
-        both(("XTRIM", "s", "MINID", 290_000), *questions)              # fewer stay than go
+        set_threshold(server)
+        both(("XTRIM", "s", "MINID", 29 * unit), *questions)            # fewer stay than go
         with Server(replicaof=("127.0.0.1", server.port), **small) as late:
             wanted = digest(reference)
             for copy in (replica, late):
@@ -88,3 +95,13 @@ def _():
         checked = subprocess.run([os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-check"), "store", server.folder],
                                  capture_output=True, text=True)
         true("status:ok" in checked.stdout, checked.stdout + checked.stderr)
+
+
+@test("trims that delete a range of entries leave what they leave in Redis, also on replicas and after kill -9")
+def _() -> None:
+    check_trims_by_range(500)
+
+
+@test("trims of more than 100,000 entries leave what they leave in Redis, also on replicas and after kill -9", seconds=240, extended=True)
+def _() -> None:
+    check_trims_by_range(10_000)

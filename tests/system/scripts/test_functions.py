@@ -92,21 +92,33 @@ def _() -> None:
         check_replication(primary, replica)
 
 
-@test("a library that was accepted once loads however long that takes, also on a replica", seconds=300)
-def _() -> None:
+def check_slow_library(loop_end: bytes, timeout_ms: int) -> None:
     # A stalled machine has the same effect as this loop, which takes longer than FUNCTION LOAD allows.
-    slow = b"#!lua name=slow\nlocal n = 0 for i = 1, 1.4e8 do n = n % 7 + 1 end redis.register_function{function_name='n', " \
-           b"callback=function() return n end, flags={'no-writes'}}"
+    slow = b"#!lua name=slow\nlocal n = 0 for i = 1, " + loop_end + b" do n = n % 7 + 1 end " \
+           b"redis.register_function{function_name='n', callback=function() return n end, flags={'no-writes'}}"
     folder = temporary_folder()
     with open(os.path.join(folder, "dump.rdb"), "wb") as f:
         f.write(b"REDIS0010\xf5" + (0x4000 | len(slow)).to_bytes(2, "big") + slow + b"\xff" + bytes(8))
-    with Server(folder=folder) as master, Server() as replica, master.connect(timeout=120) as c:
+    with Server(folder=folder, enable_debug_command="yes") as master, Server(enable_debug_command="yes") as replica, \
+            master.connect(timeout=120) as c, replica.connect() as r:
+        for each in c, r:
+            each.must("DEBUG", "FUNCTION-LOAD-TIMEOUT", timeout_ms)
         equal(c.must("FCALL", "n", 0), 7)
         refusal = show(c.command("FUNCTION", "RESTORE", c.must("FUNCTION", "DUMP"), "REPLACE"), limit=1000)
         true("FUNCTION LOAD timeout" in refusal, refusal)
         follow(replica, master)
         wait_linked(replica, 120)
         wait_until(lambda: listed(replica) == listed(master), 120, "the library on the replica")
+
+
+@test("a replica loads a library that takes longer than FUNCTION LOAD allows")
+def _() -> None:
+    check_slow_library(b"2.8e7", 1)
+
+
+@test("a library that was accepted once loads however long that takes, also on a replica", seconds=300, extended=True)
+def _() -> None:
+    check_slow_library(b"1.4e8", 0)
 
 
 @test("RDB files hold functions: Redis loads those of SAVE, a first start takes those of Redis")
