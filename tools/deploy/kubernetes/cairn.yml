@@ -1,6 +1,6 @@
 # Three masters and their replicas: kubectl apply -f tools/deploy/kubernetes/cairn.yml
 #
-# No registry has the image. Build it (docker build -t cairn:0.7.1 .) and load it into the cluster's machines, for example with
+# No registry has the image. Build it (docker build -t cairn:0.8.0 .) and load it into the cluster's machines, for example with
 # `kind load docker-image` or `minikube image load`; or push it to your own registry and change both `image:` lines.
 #
 # Each pod announces its name in the headless service, so the pods find each other again even if all addresses change together.
@@ -65,7 +65,7 @@ spec:
               podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: cairn}}}
       containers:
         - name: cairn
-          image: cairn:0.7.1
+          image: cairn:0.8.0
           imagePullPolicy: IfNotPresent
           args: [/etc/cairn/node.conf, --cluster-announce-hostname, "$(POD_NAME).cairn"]
           env: [{name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
@@ -99,7 +99,7 @@ spec:
       securityContext: {runAsUser: 999, runAsGroup: 999, runAsNonRoot: true}
       containers:
         - name: create
-          image: cairn:0.7.1
+          image: cairn:0.8.0
           imagePullPolicy: IfNotPresent
           # redis-cli hands over addresses, so the names are looked up here.
           command: [sh, -c]
