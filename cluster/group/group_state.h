@@ -35,7 +35,7 @@ struct switchover {
     msec_t until;                     /* 0: none is under way */
     char target[CLUSTER_ID_SIZE + 1]; /* "": the best member */
     msec_t ask_at;
-    bool withdrawn; /* it has ended before the replica that was asked has reacted */
+    bool withdrawn; /* the last one was aborted or has timed out */
 };
 
 struct group_core {

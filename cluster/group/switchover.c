@@ -52,7 +52,7 @@ static void withdraw(struct cluster *c, const char *reason)
 {
     action_log(c, LOG_WARNING, "FAILOVER %s", reason);
     c->group->switchover.until = 0;
-    c->group->switchover.withdrawn = c->failover->manual.end == 0;
+    c->group->switchover.withdrawn = true;
     manual_reset(c);
 }
 
@@ -94,13 +94,13 @@ const char *switchover_command(struct cluster *c, const struct group_failover *c
 
 bool switchover_accepts_start(struct cluster *c, const struct node *sender)
 {
-    bool withdrawn = c->group->switchover.withdrawn;
-
+    /* A replica that was slow may answer any number of withdrawn requests. */
+    if (sender != c->myself->master)
+        return !c->group->switchover.withdrawn || c->failover->stepdown.leaving || node_sickness(c->myself) != 0;
     /* A master asks only while it holds no writes, so this replica would wait in vain for the pause of an earlier request. */
-    if (sender == c->myself->master && !c->failover->manual.may_start)
+    if (!c->failover->manual.may_start)
         manual_reset(c);
-    c->group->switchover.withdrawn = false;
-    return !withdrawn || c->failover->stepdown.leaving || node_sickness(c->myself) != 0;
+    return true;
 }
 
 /* ---- A master that is no longer listed ---- */

@@ -262,8 +262,10 @@ START_TEST(failover__that_is_refused_or_aborted_changes_nothing_and_delays_no_la
     assert_contains(fail_over(B, (struct group_failover){0}), "is a replica");
     assert_contains(fail_over(A, (struct group_failover){.host = "c", .port = 2}), "is not a replica");
     assert_contains(fail_over(A, (struct group_failover){.abort = true}), "No failover in progress");
-    ck_assert_str_eq(fail_over(A, (struct group_failover){.host = "b", .port = 1}), "OK");
-    ck_assert_str_eq(fail_over(A, (struct group_failover){.abort = true}), "OK");
+    for (int request = 0; request < 3; request++) {
+        ck_assert_str_eq(fail_over(A, (struct group_failover){.host = "b", .port = 1}), "OK");
+        ck_assert_str_eq(fail_over(A, (struct group_failover){.abort = true}), "OK");
+    }
     net_run(&net, NET_TIMEOUT_MS);
     ck_assert(net.hosts[A].view.leading && !net.hosts[A].paused);
     ck_assert_str_eq(fail_over(A, (struct group_failover){.host = "b", .port = 1}), "OK");
