@@ -17,7 +17,7 @@ GROUP_PLANTS = "majority_founds first_founds empty_members wiped_stays listed_on
 # The search for a planted bug stops at the first history that shows it. For these rare ones it starts at a seed that is known to do so.
 # If a change of the simulator makes that untrue, the search merely takes longer.
 FIRST_SEEDS = {("--sync", "ack_any_term"): 328, ("--sync", "no_lease"): 389, ("--sync", "store_old_term"): 207,
-               ("--sync", "witness_forgets"): 141, ("--sync", "off_at_once"): 85, ("--sync --moving", "done_early"): 59,
+               ("--sync", "witness_forgets"): 402, ("--sync", "off_at_once"): 85, ("--sync --moving", "done_early"): 59,
                ("--last-copy", 2): 161, ("--moving", 4096): 1087}
 
 # What is shown, the mode, and the last seed of the standard tier and of the extended tier.
