@@ -3,7 +3,7 @@
  *
  * (1) A node asks one observer at a time, in turns. After a failure it asks all of them.
  * (2) One success clears the port. It counts as blocked only if two observers fail, so one peer's broken network deposes nobody.
- * (3) A failure counts only if that observer has reached the port before. A firewall may always have kept it out.
+ * (3) A failure counts only if that observer has reason to expect an open port. A firewall may always have kept it out.
  */
 #include "cluster/failover/port_check.h"
 
@@ -36,11 +36,22 @@ void port_check_forget(struct cluster *c, struct node *n)
     c->failover->port_check.dials--;
 }
 
+/* Replication needs the ports inside a shard. After a restart, an outsider may have had time to reach only another node of that shard. */
+static bool should_reach(const struct cluster *c, const struct node *n)
+{
+    if (node_same_shard(n, c->myself) && node_base_port(c, n) == node_replication_port(c, n))
+        return true;
+    for (size_t i = 1; i < c->node_count; i++)
+        if (c->nodes[i]->health.port_open && node_same_shard(c->nodes[i], n))
+            return true;
+    return false;
+}
+
 static void report(struct cluster *c, struct node *n, bool open)
 {
     n->health.checked = n->health.dial_for;
     n->health.port_open = open;
-    n->health.port_was_open |= open;
+    n->health.port_expected |= open || should_reach(c, n);
     diagnosis_notify(c, n);
 }
 
@@ -90,7 +101,7 @@ void port_check_fill_note(const struct node *to, struct health_note *note)
 {
     note->check = to->health.check_asked;
     note->checked = to->health.checked;
-    if (to->health.port_was_open)
+    if (to->health.port_expected)
         note->flags |= to->health.port_open ? HEALTH_FLAG_PORT_OPEN : HEALTH_FLAG_PORT_BLOCKED;
 }
 

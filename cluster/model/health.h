@@ -69,7 +69,7 @@ enum health_flag {
     HEALTH_FLAG_STREAMING = 1 << 1,    /* the sender's replication link is up */
     HEALTH_FLAG_CRASHING = 1 << 2,     /* the sender has seen the receiver restart again and again */
     HEALTH_FLAG_PORT_OPEN = 1 << 3,    /* the result of the port check `checked` */
-    HEALTH_FLAG_PORT_BLOCKED = 1 << 4, /* likewise; neither flag is set if the sender has never reached that port */
+    HEALTH_FLAG_PORT_BLOCKED = 1 << 4, /* likewise; neither flag is set if the sender may never be let through */
 };
 
 /* The extension CODEC_EXT_HEALTH. Each receiver gets its own. A time is only ever compared with times of the same clock. */
@@ -99,7 +99,7 @@ struct health_contact {
     /* This node's check of that node's port. */
     uint64_t dial_link; /* 0: none is under way */
     msec_t dial_began, dial_for, checked;
-    bool port_open, port_was_open;
+    bool port_open, port_expected;
 };
 
 #endif

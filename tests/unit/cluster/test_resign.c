@@ -227,6 +227,19 @@ END_TEST
 
 /* ---- The replica ---- */
 
+START_TEST(port__that_was_never_reached_counts_as_blocked_only_inside_the_shard)
+{
+    struct ward w;
+
+    open_ward(&w, false);
+    w.from[PARTNER].check = w.from[VOTER].check = w.l.now;
+    run_for(&w, PATIENCE_MS);
+    ck_assert(w.to[PARTNER].checked != 0 && (w.to[PARTNER].flags & HEALTH_FLAG_PORT_BLOCKED) != 0);
+    ck_assert(w.to[VOTER].checked != 0 && (w.to[VOTER].flags & HEALTH_FLAG_PORT_BLOCKED) == 0);
+    lab_close(&w.l);
+}
+END_TEST
+
 START_TEST(replica__offers_only_with_a_proof_from_after_the_news)
 {
     struct ward w;
@@ -315,6 +328,7 @@ int main(void)
     tcase_add_test(tests, master__hands_over_only_for_damage_while_the_mechanism_is_off);
     tcase_add_test(tests, note__is_not_sent_to_a_peer_without_the_feature_which_counts_as_healthy);
     tcase_add_test(tests, stalled_disk__defers_a_heard_epoch_and_votes_only_if_the_others_are_too_few);
+    tcase_add_test(tests, port__that_was_never_reached_counts_as_blocked_only_inside_the_shard);
     tcase_add_test(tests, port__is_blocked_only_while_two_observers_fail_and_none_succeeds);
     tcase_add_test(tests, replica__offers_only_with_a_proof_from_after_the_news);
     tcase_add_loop_test(tests, replica__counts_no_vote_that_arrives_after_the_acceptance_has_lapsed, 0, 2);
