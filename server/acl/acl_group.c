@@ -16,6 +16,7 @@
 #include "engine/store/store.h"
 #include "server/acl/acl_priv.h"
 #include "server/conf/config.h"
+#include "server/node/group_view.h"
 #include "server/node/node.h"
 #include "server/run/command.h"
 #include "server/run/execute.h"
@@ -31,11 +32,12 @@ struct acl_group {
     pthread_mutex_t changing;
     struct buf saved; /* the table in the row; empty if there is none */
     lsn_t saved_position;
+    bool save_failed; /* the row may have another table than `saved` */
 };
 
 bool acl_is_shared(const struct acl *a)
 {
-    return a != NULL && a->group != NULL;
+    return a != NULL && a->group != NULL && !node_is_witness(a->node); /* a node learns that only after its start */
 }
 
 static struct slice local_name(const struct acl *a, struct buf *storage)
@@ -91,7 +93,7 @@ static lsn_t log_end(const struct acl *a)
 /* After a full sync or a rewind, the log can end before the saved position. */
 static bool is_saved(const struct acl_group *g, struct slice table, lsn_t position)
 {
-    return slice_equal(table, buf_slice(&g->saved)) && g->saved_position <= position;
+    return !g->save_failed && slice_equal(table, buf_slice(&g->saved)) && g->saved_position <= position;
 }
 
 static enum err save(struct acl *a, struct slice table, lsn_t position)
@@ -107,6 +109,7 @@ static enum err save(struct acl *a, struct slice table, lsn_t position)
     buf_append_slice(&row, table);
     e = store_meta_put(node_store(a->node), USERS_ROW, buf_slice(&row));
     buf_free(&row);
+    g->save_failed = e != OK;
     TRY(e);
     buf_clear(&g->saved);
     buf_append_slice(&g->saved, table);
@@ -159,19 +162,37 @@ static enum err check_size(size_t table_bytes)
 }
 
 /* If the node loses its role after the admission, its term has ended, and the client is closed without a reply. */
-static enum err share(struct call *c, const struct users *next, struct slice change)
+static enum err share(struct call *c, const struct users *next, struct slice change, struct slice local)
 {
     struct acl *a = node_acl(c->node);
     struct buf table = {0};
     enum err e;
 
+    if (!node_is_replica(c->node) && group_view_own_term(c->node) == 0)
+        return reply_error(c, "MASTERDOWN This node is waiting for its group. INFO group says why");
     TRY(call_admit_write(c));
+    if (users_find(&a->users, local) != NULL && users_find(next, local) == NULL)
+        return err_set(ERR_INVALID, "This would delete the masteruser, with which the nodes of the group log in");
     print(a, next, &table);
     e = table.size > a->group->saved.size ? check_size(table.size) : OK;
     if (e == OK)
         e = save(a, buf_slice(&table), log_end(a));
     if (e == OK)
         call_wait_for(c, log_change(a->group, change));
+    buf_free(&table);
+    return e;
+}
+
+/* The row has the local user too. An old version would return from there when masteruser names another user. */
+static enum err save_local(struct acl *a, const struct users *next)
+{
+    struct buf table = {0};
+    enum err e;
+
+    if (a->group->saved.size == 0)
+        return OK;
+    print(a, next, &table);
+    e = save(a, buf_slice(&table), a->group->saved_position);
     buf_free(&table);
     return e;
 }
@@ -191,6 +212,7 @@ static enum err run(struct call *c, struct request *request, request_make *make)
 {
     struct acl *a = node_acl(c->node);
     struct users next = {0};
+    struct buf storage = {0};
     enum err e;
 
     if (!c->executor->may_wait && !c->session->in_exec)
@@ -199,8 +221,8 @@ static enum err run(struct call *c, struct request *request, request_make *make)
     e = make(a, c, request);
     if (e == OK)
         e = table_after(a, buf_slice(&request->change), &next);
-    if (e == OK && !request->is_local)
-        e = share(c, &next, buf_slice(&request->change));
+    if (e == OK)
+        e = request->is_local ? save_local(a, &next) : share(c, &next, buf_slice(&request->change), local_name(a, &storage));
     if (e == OK) {
         request->removed = a->users.count > next.count ? a->users.count - next.count : 0;
         acl_install(a, &next, c->session);
@@ -209,6 +231,7 @@ static enum err run(struct call *c, struct request *request, request_make *make)
     if (e == OK && request->is_local)
         log_event(LOG_NOTICE, "acl: the user with which nodes log in was changed on this node only. Repeat the change on the others");
     users_free(&next);
+    buf_free(&storage);
     buf_free(&request->change);
     return e == ERR_INVALID ? reply_error(c, "ERR %s", err_text()) : e;
 }
@@ -272,7 +295,7 @@ enum err acl_group_load(struct call *c)
 static enum err check_requirepass(void *context, struct config *c)
 {
     (void)c;
-    return is_local(context, ACL_DEFAULT_USER)
+    return !acl_is_shared(context) || is_local(context, ACL_DEFAULT_USER)
                ? OK
                : err_set(ERR_INVALID, "the nodes of this group share the default user: use ACL SETUSER default on the master");
 }
@@ -393,7 +416,7 @@ enum err acl_group_open(struct acl *a)
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    if (node_is_group(a->node) && !node_is_witness(a->node))
+    if (node_is_group(a->node))
         e = open_shared(a, row.bytes);
     else
         e = row.bytes.size > 0 ? forget_shared(a) : OK;

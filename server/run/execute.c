@@ -400,6 +400,8 @@ enum err call_admit_write(struct call *c)
     as_write.flags |= FACT_WRITE;
     if (node_loading(c->node, NULL))
         return reply_error(c, "LOADING Redis is loading the dataset in memory");
+    if (clients_paused(c->node->clients) != CLIENT_PAUSE_NONE && s->in_exec && !multi_may_write(&s->multi))
+        return reply_error(c, "TRYAGAIN Writes are paused"); /* the transaction was not held back, and cannot wait now */
     if (!s->in_exec && held(x, s, &as_write, c->argv, c->argc)) {
         x->held = true;
         return ERR_BUSY;

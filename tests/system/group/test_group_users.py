@@ -14,11 +14,11 @@ from harness.server import Server, redis, temporary_folder, wait_until
 SEED = "user link on >links ~* &* +@all\nuser seeded on >seed +ping\n"
 
 
-def group_with_file() -> tuple[Group, str]:
+def group_with_file(**options: Any) -> tuple[Group, str]:
     path = os.path.join(temporary_folder(), "users.acl")
     with open(path, "w", encoding="utf-8") as f:
         f.write(SEED)
-    return Group(aclfile=path, masteruser="link", masterauth="links"), path
+    return Group(aclfile=path, masteruser="link", masterauth="links", **options), path
 
 
 def run(node: Server, *words: Any) -> Any:
@@ -99,6 +99,12 @@ def _() -> None:
         true("ACL SETUSER default" in answer(master, "CONFIG", "SET", "requirepass", "x"), "the password would differ between nodes")
         true("Syntax error" in answer(master, "ACL", "SETUSER", "new", "on", "nonsense"), "a wrong rule")
         true("at most 8 MB" in answer(master, "ACL", "SETUSER", "new", "~" + "k" * (8 << 20)), "the limit")
+        true("masteruser" in answer(master, "ACL", "DELUSER", "link", "seeded"), "the replicas could no longer log in")
+        with master.connect() as c:
+            for words in ("CLIENT", "PAUSE", 60000, "WRITE"), ("MULTI",), ("ACL", "DELUSER", "seeded"):
+                c.must(*words)
+            true("TRYAGAIN" in show(c.command("EXEC")), "a change while writes are paused")
+            c.must("CLIENT", "UNPAUSE")
         check_users(group, b"seeded")
 
         run(replica, "ACL", "SETUSER", "link", ">second")
@@ -114,3 +120,16 @@ def _() -> None:
         wait_until(lambda: run(outside, "EXISTS", "after"), 30, "the stream has reached Redis")
         equal(run(outside, "ACL", "USERS"), [b"default"])
         equal(outside.info("stats")["unexpected_error_replies"], "0")
+
+
+@test("a node that has not joined refuses changes of shared users, and a witness has only its configured ones")
+def _() -> None:
+    with group_with_file(witnesses=1, start=False)[0] as group:
+        early, witness = group.nodes[1], group.nodes[2]
+        early.start()
+        true("MASTERDOWN" in answer(early, "ACL", "DELUSER", "seeded"), "the group would bring the user back")
+        master = group.start()
+        run(witness, "ACL", "SETUSER", "unsaved")
+        true(b"unsaved" not in run(master, "ACL", "USERS"), "the witness has changed the group's users")
+        witness.restart(kill=True)
+        check_users(group, b"seeded")
