@@ -351,6 +351,7 @@ void tunnel_leave_master(struct forwarder *f, struct tunnel *t)
         t->pump.master.output_ended = t->pump.master.readable = true;
         (void)pump_run(&t->pump, &f->space);
         reset_master(f, t);
+        (void)pump_end_read(&t->pump.client, f->space.bytes, sizeof f->space.bytes); /* unread input would turn the close into a reset */
         finish(f, t);
         return;
     }
