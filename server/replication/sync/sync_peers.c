@@ -213,6 +213,7 @@ void sync_peers_tick(struct sync_peers *all, const struct sync_moment *m)
             p->join_position = UINT64_MAX;
         }
         if (reached || p->target == UINT64_MAX) {
+            p->busy_us = p->outrun_us = 0;
             p->target = m->log_end;
             p->target_us = m->now_us;
         }
@@ -258,11 +259,27 @@ bool sync_peers_overdue(const struct sync_peers *all, lsn_t *position)
     return *position != UINT64_MAX;
 }
 
+enum { OUTRUN_FACTOR = 2, OUTRUN_TIMEOUTS = 10 };
+
+static bool is_outrun(const struct sync_peers *all, const struct sync_peer *p)
+{
+    for (size_t i = 0; i < all->count; i++)
+        if (all->list[i].stage == SYNC_AWAITED && all->list[i].synced >= p->target)
+            return true;
+    return false;
+}
+
 bool sync_peers_note_busy(struct sync_peers *all, uint64_t link, int64_t busy_us, int64_t now_us)
 {
     struct sync_peer *p = by_link(all, link);
 
     if (p == NULL || p->stage == SYNC_OUTSIDE || !p->willing)
+        return false;
+    if (is_outrun(all, p))
+        p->outrun_us += busy_us;
+    else
+        p->busy_us += busy_us;
+    if (p->outrun_us > OUTRUN_FACTOR * p->busy_us + OUTRUN_TIMEOUTS * all->ticked.timeout_us)
         return false;
     excuse(p, busy_us, now_us);
     return true;

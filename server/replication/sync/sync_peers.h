@@ -39,6 +39,8 @@ struct sync_peer {
     int64_t beat_us;  /* since when it owes that answer. Like target_us, this moves forward by the time that is excused */
     lsn_t target;     /* the end of the log at target_us; it moves on when the replica has synced it. UINT64_MAX: none */
     int64_t target_us;
+    int64_t busy_us;       /* its work on the way to `target`, before any other member was there */
+    int64_t outrun_us;     /* and after that */
     lsn_t join_position;   /* JOINING: it must sync this; UINT64_MAX until sync_peers_note_end */
     int64_t join_after_us; /* OUTSIDE: no attempt to join before this */
 };
@@ -94,7 +96,10 @@ void sync_peers_excuse(struct sync_peers *all, int64_t gap_us, int64_t now_us);
  */
 bool sync_peers_overdue(const struct sync_peers *all, lsn_t *position);
 
-/* A replica has spent this long on a large change. Returns false if that excuses nothing, because the master does not wait for it. */
+/*
+ * A replica has spent this long on a large change. Returns false if that excuses nothing, because the master does not wait for it, or
+ * because another member has done the same work much faster.
+ */
 bool sync_peers_note_busy(struct sync_peers *all, uint64_t link, int64_t busy_us, int64_t now_us);
 
 /* The master needs another member, so replicas may join however often they have been dropped. */

@@ -303,6 +303,18 @@ START_TEST(member__stays_while_it_is_busy_and_cannot_save_up_that_time)
 }
 END_TEST
 
+START_TEST(member__that_is_busy_far_longer_than_another_one_is_not_excused)
+{
+    begin_with_member();
+    acknowledge(50);
+    ck_assert_int_eq(tick(MS), NO_REQUEST);
+    ck_assert(sync_peers_note_busy(&all, LINK, (int64_t)20 * TIMEOUT_US, now.now_us));
+    all.list[all.count++] = (struct sync_peer){.stage = SYNC_AWAITED, .synced = now.log_end};
+    ck_assert(sync_peers_note_busy(&all, LINK, (int64_t)50 * TIMEOUT_US, now.now_us));
+    ck_assert(!sync_peers_note_busy(&all, LINK, MS, now.now_us));
+}
+END_TEST
+
 static void drop_for_silence(void)
 {
     acknowledge(100);
@@ -402,6 +414,7 @@ int main(void)
     tcase_add_test(c, member__that_gave_up_on_a_frozen_master_gets_time_to_reconnect);
     tcase_add_test(c, member__is_overdue_from_a_quarter_of_the_timeout_until_its_drop);
     tcase_add_test(c, member__stays_while_it_is_busy_and_cannot_save_up_that_time);
+    tcase_add_test(c, member__that_is_busy_far_longer_than_another_one_is_not_excused);
     tcase_add_test(c, backoff__doubles_with_each_drop_and_is_forgotten_after_a_quiet_time);
     tcase_add_test(c, backoff__does_not_follow_a_restart);
     tcase_add_test(c, backoff__ends_when_another_member_is_silent_and_cannot_be_dropped);
