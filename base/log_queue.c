@@ -111,7 +111,7 @@ bool log_queue_add(enum log_level level, const char *text)
 }
 
 /* It takes no lock, so a signal handler may call it. */
-static void wait_for_writer(void)
+void log_queue_flush(void)
 {
     const uint64_t end = atomic_load(&added);
 
@@ -122,7 +122,7 @@ static void wait_for_writer(void)
 /* The last line usually says why the process ends. */
 static void on_abort(int number)
 {
-    wait_for_writer();
+    log_queue_flush();
     (void)raise(number);
 }
 
@@ -132,12 +132,12 @@ void log_queue_start(void)
 
     thread_cond_init(&advanced);
     check(background_start(&writer, "server-log", run, NULL) == OK);
-    check(sigaction(SIGABRT, &action, NULL) == 0 && atexit(wait_for_writer) == 0);
+    check(sigaction(SIGABRT, &action, NULL) == 0 && atexit(log_queue_flush) == 0);
 }
 
 void log_queue_stop(void)
 {
-    wait_for_writer();
+    log_queue_flush();
     if (atomic_load(&written) == atomic_load(&added))
         background_stop(&writer);
 }

@@ -12,6 +12,9 @@ enum { LOG_TEXT_BYTES = 1024, LOG_QUEUE_LINES = 256 };
 /* Starts the thread, after any fork. From now on, exit() and abort() wait a few seconds for the lines that are queued. */
 void log_queue_start(void);
 
+/* Waits in the same way. Call it before _exit(). */
+void log_queue_flush(void);
+
 /* Writes what is queued and ends the thread, unless it hangs. No other thread may be logging. */
 void log_queue_stop(void);
 

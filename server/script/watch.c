@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/log_queue.h"
 #include "engine/set/slot/journal.h"
 #include "engine/set/txn/recall.h"
 #include "engine/set/txn/work_budget.h"
@@ -333,6 +334,7 @@ void scripts_stop(struct node *n, bool at_once)
             /* Half of a script must not last: nothing of it is in the log, from which the next start takes the data. */
             log_event(LOG_WARNING, "scripts: one that has written does not end: the process does, without its changes");
             (void)!journal->sync(journal->context, journal->tail(journal->context));
+            log_queue_flush();
             _exit(0);
         }
         clock_nap_ms(5);

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/log_queue.h"
 #include "engine/set/slot/garbage.h"
 #include "engine/set/slot/ids.h"
 #include "engine/set/slot/rank_queue.h"
@@ -39,6 +40,7 @@ void writer_check(enum err e)
     if (e == OK)
         return;
     log_event(LOG_WARNING, "writer: cannot drain to the store: %s; the server exits, and the next start recovers from the log", err_text());
+    log_queue_flush();
     _exit(EXIT_FAILURE); /* other threads are running, so no exit handler may */
 }
 
