@@ -313,7 +313,7 @@ static enum err copy(struct backup *b)
     f->progress.rate_max = rate_max;
     f->between = keep_alive;
     f->context = b;
-    progress_begin(&f->progress);
+    progress_start(&f->progress);
     for (size_t i = 0; i < b->count; i++) {
         TRY(fetch_files(f, b->links[i], &b->manifest.nodes[i]));
         TRY(end(b->links[i]));
@@ -378,7 +378,7 @@ static enum err run(const char **words, size_t count)
     if (e == OK) {
         manifest_name_of(b.manifest.time_ms, b.manifest.name);
         e = copy(&b);
-        seconds = progress_end(&b.fetch.progress);
+        seconds = progress_stop(&b.fetch.progress);
     }
     if (e == OK)
         e = repository_save(b.fetch.repository, &b.manifest);

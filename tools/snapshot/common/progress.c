@@ -46,7 +46,7 @@ const char *progress_time(int64_t unix_ms, char out[PROGRESS_TEXT_MAX])
     return out;
 }
 
-void progress_begin(struct progress *p)
+void progress_start(struct progress *p)
 {
     p->done = 0;
     p->limit = (struct rate_limit){0};
@@ -92,7 +92,7 @@ void progress_add(struct progress *p, uint64_t n)
         print(p, now);
 }
 
-double progress_end(struct progress *p)
+double progress_stop(struct progress *p)
 {
     double seconds = (double)(clock_us(CLOCK_MONOTONIC) - p->began_us) / 1e6;
 

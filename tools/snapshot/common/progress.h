@@ -21,11 +21,11 @@ struct progress {
     bool shown;
 };
 
-void progress_begin(struct progress *p);
+void progress_start(struct progress *p);
 /* So much more is done. Sleeps if that was too fast. */
 void progress_add(struct progress *p, uint64_t amount);
 /* Clears the line. Returns the seconds it took, at least a thousandth. */
-double progress_end(struct progress *p);
+double progress_stop(struct progress *p);
 
 /* "1.5 GB" */
 enum { PROGRESS_TEXT_MAX = 32 };

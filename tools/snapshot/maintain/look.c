@@ -291,7 +291,7 @@ static enum err verify_all(struct verify *v, const char *name)
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &only));
     verify_contents(v);
-    seconds = progress_end(&v->progress);
+    seconds = progress_stop(&v->progress);
     for (size_t i = 0; i < c->owner_count; i++) {
         if (c->owners[i].newest == NULL || (only != CATALOG_NONE && i != only))
             continue;
@@ -325,7 +325,7 @@ static enum err verify(const char **words, size_t count)
     if (e == OK && owner_name != NULL) /* before the long part */
         e = owners_find(v.catalog, owner_name, &(size_t){0});
     if (e == OK) {
-        progress_begin(&v.progress);
+        progress_start(&v.progress);
         verify_files(&v, true);
         e = follow_prune(&v, words[0]);
     }

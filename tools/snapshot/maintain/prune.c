@@ -269,11 +269,11 @@ static enum err check_replacements(const struct prune *p)
     const struct file_check reading = {.repository = p->repository, .progress = &progress};
     enum err e = OK;
 
-    progress_begin(&progress);
+    progress_start(&progress);
     for (size_t i = 0; i < p->catalog->backup_count && e == OK; i++)
         if (p->chosen[i])
             e = check_replacement(p, i, &reading);
-    (void)progress_end(&progress);
+    (void)progress_stop(&progress);
     return e;
 }
 

@@ -468,10 +468,10 @@ static enum err run(const char *repository, enum repository_use use, enum err (*
         e = list_there(&r);
     if (e == OK)
         e = open_here(&r, repository, use);
-    progress_begin(&r.progress);
+    progress_start(&r.progress);
     if (e == OK)
         e = copy(&r);
-    seconds = progress_end(&r.progress);
+    seconds = progress_stop(&r.progress);
     if (e == OK)
         printf("%" PRIu64 " files copied (%s) in %.1f s, %" PRIu64 " were there already, %" PRIu64 " deleted\n", r.copied,
                progress_bytes(r.progress.done, size), seconds, r.same, r.deleted);

@@ -111,9 +111,9 @@ static enum err gather(const struct repository *r, const struct plan *plan, cons
     enum err e;
 
     TRY(target_open(&to, &c.to));
-    progress_begin(&progress);
+    progress_start(&progress);
     e = keys_copy_sources(&c, &from);
-    (void)progress_end(&progress);
+    (void)progress_stop(&progress);
     if (e == OK)
         e = functions_load(&functions, c.to, true);
     target_close(c.to);
@@ -219,11 +219,11 @@ static enum err import_all(struct helper *h)
     TRY(keys_count(c.from, &progress.total));
     TRY(target_open(&asked, &c.to));
     e = target_is_empty(c.to, &c.rows);
-    progress_begin(&progress);
+    progress_start(&progress);
     if (e == OK)
         e = keys_copy(&c);
     target_figures(c.to, &done);
-    printf("%" PRIu64 " keys imported in %.1f s, %" PRIu64 " were there and stay%s\n", done.restored, progress_end(&progress), done.kept,
+    printf("%" PRIu64 " keys imported in %.1f s, %" PRIu64 " were there and stay%s\n", done.restored, progress_stop(&progress), done.kept,
            done.kept > 0 ? " (--replace overwrites them)" : "");
     if (e == OK)
         e = functions_load(&functions, c.to, key_replace);

@@ -61,9 +61,9 @@ static enum err node_drill(const struct drill *d, const struct plan *plan, size_
     struct helper *h;
     enum err e;
 
-    progress_begin(&progress);
+    progress_start(&progress);
     e = place_node(&p, dir);
-    (void)progress_end(&progress);
+    (void)progress_stop(&progress);
     TRY(e);
     TRY(helper_start(&o, &h));
     e = data_check(helper_link(h), plan, node);

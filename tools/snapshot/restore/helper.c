@@ -213,9 +213,9 @@ enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], s
 
     vfs_path(parent, repository_path(d->repository), "unfinished");
     TRY(helper_folder(repository_is_plain_folder(d->repository) ? parent : NULL, dir)); /* never in clear beside what is encrypted */
-    progress_begin(&progress);
+    progress_start(&progress);
     e = place_node(&p, dir);
-    (void)progress_end(&progress);
+    (void)progress_stop(&progress);
     if (e == OK)
         e = helper_start(&o, out);
     if (e != OK) {

@@ -59,12 +59,12 @@ static enum err restore_keys(const struct repository *r, const struct plan *plan
         target_close(c.to);
         return err_set(ERR_EXISTS, "the target holds keys, so nothing was restored: empty it, or use --keys '*' to add to them");
     }
-    progress_begin(&progress);
+    progress_start(&progress);
     if (e == OK)
         e = keys_copy_sources(&c, &from);
     target_figures(c.to, &done);
     printf("%s: %llu keys restored in %.1f s, %llu were there and stay%s\n", plan->backup->name, (unsigned long long)done.restored,
-           progress_end(&progress), (unsigned long long)done.kept, done.kept > 0 ? " (--replace overwrites them)" : "");
+           progress_stop(&progress), (unsigned long long)done.kept, done.kept > 0 ? " (--replace overwrites them)" : "");
     if (e == OK)
         e = functions_load(&functions, c.to, key_replace || into_empty);
     if (e == OK && c.functions != NULL)

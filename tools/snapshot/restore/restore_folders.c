@@ -64,7 +64,7 @@ static enum err node_place(struct restoring *r, size_t node, const char *dir)
 static void figures_print(struct restoring *r)
 {
     char size[PROGRESS_TEXT_MAX], rate[PROGRESS_TEXT_MAX];
-    double seconds = progress_end(&r->progress);
+    double seconds = progress_stop(&r->progress);
 
     printf("restored to %s: %s in %.1f s, %s/s\n", r->f->dir, progress_bytes(r->progress.done, size), seconds,
            progress_bytes((uint64_t)((double)r->progress.done / seconds), rate));
@@ -124,7 +124,7 @@ static enum err one_restore(struct restoring *r, size_t node)
         TRY(neighbours_check(r, node));
     total_add(r, s);
     TRY(node_place(r, node, r->f->dir));
-    (void)progress_end(&r->progress);
+    (void)progress_stop(&r->progress);
     printf("%s: node %zu (%s) ", plan->backup->name, node + 1,
            node >= plan->sources.count ? "a replica" : s->node != NULL ? s->node->address : "added after the backup");
     figures_print(r);
@@ -173,7 +173,7 @@ static enum err all_restore(struct restoring *r)
     e = all_fill(r, inside);
     folder_remove(inside);
     TRY(e);
-    (void)progress_end(&r->progress);
+    (void)progress_stop(&r->progress);
     printf("%s: %zu masters and %zu replicas ", r->f->plan->backup->name, masters->count, r->layout.count - masters->count);
     figures_print(r);
     steps_print_cluster(r->f, &r->layout);
@@ -207,7 +207,7 @@ enum err restore_folders(const struct restore_folders *f)
     } else if (f->replicas > 0) {
         return err_set(ERR_INVALID, "--replicas is for a cluster, and backup %s is of a single server or a group", f->plan->backup->name);
     }
-    progress_begin(&r.progress);
+    progress_start(&r.progress);
     if (f->node > count)
         e = err_set(ERR_INVALID, "backup %s has %zu nodes", f->plan->backup->name, count);
     else if (f->node > 0 || count == 1)
