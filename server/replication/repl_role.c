@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/num.h"
+#include "base/progress.h"
 #include "engine/set/set.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
@@ -390,6 +391,7 @@ static void step_down_if_still(void *context)
 /* Under role.lock. False: the log has grown beyond that position, and the node is still the master. */
 static bool step_down_at(struct repl *r, lsn_t acknowledged)
 {
+    progress_loop_end(); /* waiting for a long script is no stall; the next tick resumes the observation */
     recall_begin(node_set(r->node));
     set_between_transactions(node_set(r->node), &(struct step_down){r, acknowledged}, step_down_if_still);
     recall_end(node_set(r->node));

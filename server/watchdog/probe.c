@@ -37,7 +37,7 @@ static bool open_file(struct disk *d)
     if (d->fd >= 0)
         return true;
     d->fd = open(d->dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (d->fd < 0 && errno == EOPNOTSUPP) {
+    if (d->fd < 0) { /* file systems and sandboxes refuse O_TMPFILE with various errors */
         vfs_path(path, d->dir, "probe.tmp");
         d->fd = open(path, O_CREAT | O_RDWR | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (d->fd >= 0)
