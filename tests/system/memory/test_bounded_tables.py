@@ -34,7 +34,7 @@ def _() -> None:
 @test("a slot of many keys that a restore sends at once stays within the memory", seconds=SECONDS)
 def _() -> None:
     count, slot = 500000, 3300
-    with Server() as source, source.connect() as c, Watched() as node, node.client() as target:
+    with Server() as source, source.connect(timeout=SECONDS) as c, Watched() as node, node.client() as target:
         c.must("EVAL", f"for i = 1, {count} do redis.call('SET', '{{b}}' .. i, 1, 'EX', 99999) end", 0)
         equal(target.must("SNAPSHOT", "LOAD", 0, c.must("SNAPSHOT", "SLOTS", 0, slot, slot)[3]), count)
         node.check_peak("SNAPSHOT LOAD")
