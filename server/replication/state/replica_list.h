@@ -65,7 +65,7 @@ struct replica {
         uint64_t first_lag;
     } backlog;
     /* Feed thread only, once ONLINE */
-    lsn_t from; /* set before it becomes ONLINE: what it has */
+    lsn_t from;         /* set before it becomes ONLINE: what it has */
     bool hears_log_end; /* capa_log_end at the time of PSYNC */
     bool has_begun;
     lsn_t told_log_end;
