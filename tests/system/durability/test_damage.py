@@ -92,7 +92,7 @@ def _() -> None:
         wait_field(node, "damaged", "1")
         for _ in range(2):
             equal((http.metrics(node)["cairn_damaged"][()], http.get(node, "/health/ready")[0]), (1, 200))
-            equal(http.get(node, "/health"), (503, '{"status": "damaged", "role": "master"}\n'))
+            equal(http.get(node, "/health"), (503, '{"status": "damaged", "role": "master", "causes": "damaged"}\n'))
             node.restart(kill=True)
         equal(salvage(node, "KEYS")[0], set(bad))
         with node.connect() as c:
