@@ -63,15 +63,22 @@ static struct node *best_candidate(const struct cluster *c, candidate_test *is_c
     return best;
 }
 
-/* The best one first, then all in turn: a Redis or an older version does not react. Only a master that stops asks sick ones. */
-static struct node *next_candidate(const struct cluster *c)
+static unsigned count_candidates(const struct cluster *c, candidate_test *is_candidate)
 {
-    bool takes_any = c->failover->stepdown.leaving && best_candidate(c, stepdown_is_successor) == NULL;
-    candidate_test *is_candidate = takes_any ? has_copy : stepdown_is_successor;
-    unsigned count = 0, turn;
+    unsigned count = 0;
 
     for (size_t i = 1; i < c->node_count; i++)
         count += is_candidate(c, c->nodes[i]);
+    return count;
+}
+
+/* The best one first, then all in turn: a Redis or an older version does not react. Only a master that stops asks sick ones. */
+static struct node *next_candidate(const struct cluster *c)
+{
+    bool takes_any = c->failover->stepdown.leaving && count_candidates(c, stepdown_is_successor) == 0;
+    candidate_test *is_candidate = takes_any ? has_copy : stepdown_is_successor;
+    unsigned count = count_candidates(c, is_candidate), turn;
+
     if (c->failover->stepdown.asked == 0 || count == 0)
         return best_candidate(c, is_candidate);
     turn = c->failover->stepdown.asked % count;
