@@ -63,6 +63,8 @@ static const char *refusal(const struct cluster *c, const struct node *candidate
         return "it is a master, or its master is not known";
     if (!may_be_replaced(master, h) && !node_is_silent(c, master))
         return "its master is up";
+    if (c->disk_stalled && !node_is_master(master)) /* the result of the election has overtaken the request */
+        return "the disk of this node is stalled, and that master has been replaced already";
     if (diagnosis_skips_vote(c))
         return "the disk of this node is stalled, and the other voters are enough";
     if (voted_lately(c, candidate) && (c->planted_bugs & CLUSTER_BUG_VOTE_TWICE) == 0)
