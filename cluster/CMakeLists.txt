@@ -73,3 +73,4 @@ room(cluster
         report.c
         routing.c
     USES base)
+add_subdirectory(admin)

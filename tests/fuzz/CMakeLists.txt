@@ -22,7 +22,7 @@ fuzzer(rewind SOURCES fuzz_rewind.c ../../server/replication/wire/rewind_message
 fuzzer(arriving SOURCES fuzz_arriving.c ../../server/cluster/slot_ranges.c USES base)
 fuzzer(inherit SOURCES fuzz_inherit.c USES cluster)
 fuzzer(ledger SOURCES fuzz_ledger.c USES cluster)
-fuzzer(snapshot SOURCES fuzz_snapshot.c ../../tools/snapshot/repository/manifest.c ../../tools/snapshot/client/answer.c ../../tools/snapshot/repository/pruned.c
+fuzzer(snapshot SOURCES fuzz_snapshot.c ../../tools/snapshot/repository/manifest.c ../../base/net/answer.c ../../tools/snapshot/repository/pruned.c
     ../../tools/snapshot/repository/settings.c ../../tools/snapshot/client/group_info.c USES base persistence)
 fuzzer(encrypted SOURCES fuzz_encrypted.c USES persistence_encrypted)
 fuzzer(block_keys SOURCES fuzz_block_keys.c USES engine_store)

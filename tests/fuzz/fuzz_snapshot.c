@@ -5,7 +5,7 @@
  */
 #include "base/check.h"
 #include "base/hash.h"
-#include "tools/snapshot/client/answer.h"
+#include "base/net/answer.h"
 #include "tools/snapshot/client/group_info.h"
 #include "tools/snapshot/repository/manifest.h"
 #include "tools/snapshot/repository/pruned.h"

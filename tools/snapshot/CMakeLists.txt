@@ -15,7 +15,6 @@ add_executable(cairn-snapshot
     repository/repository.c
     repository/settings.c
     repository/uploads.c
-    client/answer.c
     client/functions.c
     client/group_info.c
     client/identity.c

@@ -3,7 +3,7 @@
  */
 #include "base/hash.h"
 #include "tests/unit/suite.h"
-#include "tools/snapshot/client/answer.h"
+#include "base/net/answer.h"
 #include "tools/snapshot/repository/manifest.h"
 
 #include <inttypes.h>

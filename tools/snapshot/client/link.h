@@ -5,7 +5,7 @@
 #define CAIRN_TOOLS_SNAPSHOT_CLIENT_LINK_H
 
 #include "base/words.h"
-#include "tools/snapshot/client/answer.h"
+#include "base/net/answer.h"
 
 #include <stdbool.h>
 

@@ -4,7 +4,7 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_INSPECT_SETTINGS_H
 #define CAIRN_TOOLS_SNAPSHOT_RESTORE_INSPECT_SETTINGS_H
 
-#include "tools/snapshot/client/answer.h"
+#include "base/net/answer.h"
 #include "tools/snapshot/restore/findings.h"
 
 /* settings: the reply to CONFIG GET *. program: as in struct helper_options. dir: a private directory for two temporary files. */

@@ -1,7 +1,7 @@
 /*
  * answer.c - RESP2, taken apart. Every length is checked before anything is allocated for it.
  */
-#include "tools/snapshot/client/answer.h"
+#include "base/net/answer.h"
 
 #include "base/alloc.h"
 #include "base/net/net_line.h"

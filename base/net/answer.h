@@ -1,8 +1,8 @@
 /*
  * answer.h - a server's reply (RESP2) as a tree, parsed from whatever brings bytes.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_ANSWER_H
-#define CAIRN_TOOLS_SNAPSHOT_CLIENT_ANSWER_H
+#ifndef CAIRN_BASE_NET_ANSWER_H
+#define CAIRN_BASE_NET_ANSWER_H
 
 #include "base/buf.h"
 #include "base/err.h"
