@@ -41,7 +41,8 @@ BLOCK_TEST = "adding one long element does not copy"
 # The server itself under the sanitizers, on the tests that reach the most code. These keep the processor busy: three lanes are enough.
 SANITIZED = {
     "asan": (["commands", "random", "mixtures", KILL_TEST, MOVE_TEST, PERMIT_TEST, BLOCK_TEST],
-             {"ASAN_OPTIONS": "detect_leaks=0", "CAIRN_ROUNDS": "300"}),
+             # Tests that simulate a fault preload a library, which then comes before the sanitizer's.
+             {"ASAN_OPTIONS": "detect_leaks=0 verify_asan_link_order=0", "CAIRN_ROUNDS": "300"}),
     "tsan": (["random commands give Redis' replies in RESP2", "mixtures", KILL_TEST, MOVE_TEST, PERMIT_TEST, BLOCK_TEST],
              {"TSAN_OPTIONS": TSAN_OPTIONS, "CAIRN_ROUNDS": "150"}),
 }
