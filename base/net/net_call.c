@@ -9,7 +9,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-static bool is_host(struct slice host)
+bool net_host_is_valid(struct slice host)
 {
     for (size_t i = 0; i < host.size; i++)
         if (!isalnum(host.data[i]) && (host.data[i] == '\0' || strchr(".-_:%", host.data[i]) == NULL))
@@ -30,7 +30,7 @@ bool net_endpoint_parse(struct slice text, struct net_endpoint *out)
         return false;
     if (host.size >= 2 && host.data[0] == '[' && host.data[host.size - 1] == ']')
         host = slice_of(host.data + 1, host.size - 2);
-    if (!is_host(host))
+    if (!net_host_is_valid(host))
         return false;
     *out = (struct net_endpoint){.port = (uint16_t)port};
     memcpy(out->host, host.data, host.size);

@@ -14,7 +14,10 @@ struct net_endpoint {
     uint16_t port;
 };
 
-/* Reads HOST:PORT or [HOST]:PORT. A host consists of letters, digits and ".-_:%", and does not begin with "-". */
+/* A host consists of letters, digits and ".-_:%", and does not begin with "-". */
+bool net_host_is_valid(struct slice host);
+
+/* Reads HOST:PORT or [HOST]:PORT. */
 bool net_endpoint_parse(struct slice text, struct net_endpoint *out);
 
 /* Writes HOST:PORT, with brackets around an IPv6 address, and returns `out`. */
@@ -28,7 +31,8 @@ bool net_endpoint_equal(const struct net_endpoint *a, const struct net_endpoint 
 /* A call begins as {.to = ...}. Its commands are sent together, on one connection, and never twice. */
 struct net_call {
     struct net_endpoint to;
-    msec_t timeout_ms; /* without progress; 0 stands for the caller's default */
+    msec_t timeout_ms;      /* without progress; 0 stands for the caller's default */
+    bool login_is_optional; /* if the login is refused, try as the default user; a new node may not have the caller's user yet */
     struct buf requests;
     size_t count;
 

@@ -23,7 +23,7 @@ struct connection {
     struct answer_source source;
     msec_t timeout_ms;
     size_t received_bytes; /* in this call */
-    bool has_replied;
+    bool has_replied, login_refused;
 };
 
 struct net_pool {
@@ -71,7 +71,7 @@ static struct connection *take_idle(struct net_pool *p, const struct net_endpoin
 
 static void keep_idle(struct net_pool *p, struct connection *c)
 {
-    bool kept = c->source.at == c->source.in.size;
+    bool kept = c->source.at == c->source.in.size && !c->login_refused;
 
     buf_free(&c->source.in);
     c->source.at = 0;
@@ -157,6 +157,21 @@ static enum err dial(const struct net_pool_options *o, struct connection *c)
     return o->password != NULL && o->password[0] != '\0' ? log_in(o, c) : OK;
 }
 
+/* The text of the refused login stays if the server does not serve the default user either. */
+static enum err try_without_login(struct connection *c)
+{
+    struct net_call ping = {0};
+    enum err e;
+
+    c->login_refused = true;
+    NET_CALL_ADD(&ping, "PING");
+    e = exchange(c, &ping);
+    if (net_call_reply(&ping, 0)->kind == ANSWER_ERROR)
+        e = ERR_INVALID;
+    net_call_fini(&ping);
+    return e;
+}
+
 static void note_peer(const struct connection *c, struct net_call *call)
 {
     struct sockaddr_storage peer = {0};
@@ -175,6 +190,8 @@ static void run_call(struct net_pool *p, struct net_call *call)
     c->to = call->to;
     c->timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : p->options.timeout_ms;
     call->error = idle != NULL ? OK : dial(&p->options, c);
+    if (call->error == ERR_INVALID && call->login_is_optional)
+        call->error = try_without_login(c);
     if (call->error == OK)
         call->error = exchange(c, call);
     if (call->error == OK) {

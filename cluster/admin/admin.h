@@ -21,10 +21,13 @@ struct admin {
     enum err (*wait)(void *context, msec_t duration_ms);
     /* Optional. It is called several times a second while a step waits. */
     void (*progress)(void *context, const struct admin_progress *progress);
+    /* Optional. The step goes on, but the operator should know this. */
+    void (*warn)(void *context, const char *text);
     void *context;
 
-    bool tls;           /* the calls use TLS, so they must go to the nodes' TLS ports */
-    msec_t patience_ms; /* a step fails after this long without progress; 0 stands for ADMIN_PATIENCE_MS */
+    bool saving_is_optional; /* only warn if a node cannot write its configuration file */
+    bool tls;                /* the calls use TLS, so they must go to the nodes' TLS ports */
+    msec_t patience_ms;      /* a step fails after this long without progress; 0 stands for ADMIN_PATIENCE_MS */
 };
 
 enum { ADMIN_PATIENCE_MS = 120000 };
@@ -33,5 +36,7 @@ enum { ADMIN_PATIENCE_MS = 120000 };
 enum err admin_ask(const struct admin *a, const struct net_endpoint *to, struct answer *out, const char *const *words,
                    size_t count) WARN_UNUSED;
 #define ADMIN_ASK(a, to, out, ...) admin_ask((a), (to), (out), NET_WORDS(__VA_ARGS__))
+
+void admin_warn(const struct admin *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -1,0 +1,313 @@
+/*
+ * census.c - two rounds of calls: the seeds name the members, and then every node reports on itself.
+ *
+ * (1) Only seeds and candidates send their list of nodes, so the traffic grows linearly with the cluster.
+ * (2) An address is not an identity. A member counts as silent if another node answers at its address.
+ */
+#include "cluster/admin/census.h"
+
+#include "base/alloc.h"
+#include "cluster/admin/info_text.h"
+
+#include <stdio.h>
+
+enum { ASK_INFO, ASK_CLUSTER_INFO, ASK_MIGRATIONS, ASK_ID, ASK_NODES };
+
+enum census_kind census_kind_of(struct slice info)
+{
+    if (info_text_field(info, "group_name").data != NULL)
+        return CENSUS_GROUP;
+    return info_text_is(info, "cluster_enabled", "1") ? CENSUS_CLUSTER : CENSUS_SINGLE;
+}
+
+bool census_node_is_at(const struct census_node *n, const struct net_endpoint *address)
+{
+    const char *const hosts[] = {n->endpoint.host, n->row.endpoint.host, n->row.hostname, n->ip};
+
+    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
+        if (strcasecmp(hosts[i], address->host) == 0 && (address->port == n->endpoint.port || address->port == n->row.listed_port))
+            return true;
+    return false;
+}
+
+bool census_migration_is_running(const struct answer *migration)
+{
+    const struct answer *state = answer_field(migration, "state");
+
+    return state != NULL && !info_text_lists(SLICE_LITERAL("success,failed,cancelled"), answer_text(state));
+}
+
+static struct slice bulk_of(const struct net_call *call, size_t index)
+{
+    const struct answer *reply = net_call_reply(call, index);
+
+    return reply->kind == ANSWER_BULK ? buf_slice(&reply->text) : SLICE_LITERAL("");
+}
+
+/* Only the first command must succeed. Redis, older versions and restricted users lack some of the others. */
+static enum err first_result(const struct net_call *call)
+{
+    if (bulk_of(call, 0).size > 0)
+        return OK;
+    TRY(net_call_result(call));
+    return err_set(ERR_PROTOCOL, "%s: the reply is empty", NET_ENDPOINT_TEXT(&call->to));
+}
+
+static msec_t timeout_of(const struct census_options *o)
+{
+    return o->timeout_ms != 0 ? o->timeout_ms : CENSUS_TIMEOUT_MS;
+}
+
+/* ---- The list of members ---- */
+
+static enum err list_cluster(const struct admin *a, const struct census_options *o, const struct net_call *seed, struct node_table *t)
+{
+    struct net_call call = {.to = seed->to, .timeout_ms = timeout_of(o)};
+    char id[NODE_TABLE_ID_SIZE];
+    struct node_row *myself;
+    enum err e;
+
+    NET_CALL_ADD(&call, "CLUSTER", "SHARDS");
+    if (!o->restricted)
+        NET_CALL_ADD(&call, "CLUSTER", "NODES");
+    a->call(a->context, &call, 1);
+    e = node_table_read_nodes(t, bulk_of(&call, 1));
+    if (e == OK)
+        e = node_table_read_shards(t, net_call_reply(&call, 0), a->tls);
+    if (e == OK && t->count == 0)
+        e = net_call_result(&call);
+    info_text_copy(id, sizeof id, info_text_field(bulk_of(seed, ASK_INFO), "node_id"));
+    myself = node_table_find(t, id);
+    if (myself != NULL)
+        myself->is_myself = true;
+    net_call_fini(&call);
+    return e;
+}
+
+static enum err list_members(const struct admin *a, const struct census_options *o, const struct net_call *seed, struct node_table *t)
+{
+    const struct slice info = bulk_of(seed, ASK_INFO);
+
+    TRY(first_result(seed));
+    if (census_kind_of(info) == CENSUS_CLUSTER) {
+        TRY(list_cluster(a, o, seed, t));
+    } else if (census_kind_of(info) == CENSUS_GROUP) {
+        TRY(node_table_read_group(t, info, a->tls));
+    } else {
+        t->rows = xcalloc(1, sizeof *t->rows);
+        t->rows[t->count++] = (struct node_row){.is_myself = true, .is_master = info_text_is(info, "role", "master")};
+    }
+    return t->count > 0 ? OK : err_set(ERR_PROTOCOL, "%s lists no nodes", NET_ENDPOINT_TEXT(&seed->to));
+}
+
+/* A node that has left or lost its volume still answers, but does not know the cluster. */
+static enum err choose_seed(const struct admin *a, const struct census_options *o, struct net_call *seeds, struct node_table *t,
+                            size_t *out)
+{
+    size_t fallback = SIZE_MAX;
+
+    for (size_t i = 0; i < o->seed_count; i++) {
+        seeds[i] = (struct net_call){.to = o->seeds[i], .timeout_ms = timeout_of(o)};
+        NET_CALL_ADD(&seeds[i], "INFO");
+    }
+    a->call(a->context, seeds, o->seed_count);
+    for (*out = 0; *out < o->seed_count; ++*out) {
+        const enum err e = list_members(a, o, &seeds[*out], t);
+
+        if (e == ERR_CLOSED || o->seed_count == 1)
+            return e;
+        for (size_t i = 0; e == OK && i < t->count; i++)
+            if (t->rows[i].slot_count > 0)
+                return OK;
+        if (e == OK && fallback == SIZE_MAX)
+            fallback = *out;
+        node_table_fini(t);
+    }
+    *out = fallback != SIZE_MAX ? fallback : 0;
+    return list_members(a, o, &seeds[*out], t);
+}
+
+/* ---- The reports ---- */
+
+static void prepare(const struct census *c, const struct census_options *o, const struct census_node *n, struct net_call *call)
+{
+    *call = (struct net_call){.to = n->endpoint, .timeout_ms = timeout_of(o), .login_is_optional = !n->is_member};
+    if (n->row.is_failed && call->timeout_ms > CENSUS_FAILED_TIMEOUT_MS)
+        call->timeout_ms = CENSUS_FAILED_TIMEOUT_MS;
+    if (o->slot_bytes && n->row.slot_count > 0 && c->kind == CENSUS_CLUSTER)
+        NET_CALL_ADD(call, "INFO", "default", "tls", "slots");
+    else
+        NET_CALL_ADD(call, "INFO", "default", "tls");
+    if (c->kind != CENSUS_CLUSTER)
+        return;
+    NET_CALL_ADD(call, "CLUSTER", "INFO");
+    NET_CALL_ADD(call, "CLUSTER", "GETSLOTMIGRATIONS");
+    if (!o->restricted)
+        NET_CALL_ADD(call, "CLUSTER", "MYID");
+    if (!o->restricted && !n->is_member)
+        NET_CALL_ADD(call, "CLUSTER", "NODES");
+}
+
+static void read_own_row(struct census_node *n, struct slice nodes)
+{
+    struct node_table *t = xcalloc(1, sizeof *t);
+
+    if (node_table_read_nodes(t, nodes) == OK && node_table_myself(t) != NULL)
+        n->row = *node_table_myself(t);
+    n->row.is_myself = false;
+    node_table_fini(t);
+    free(t);
+}
+
+static void read_report(struct census_node *n, struct net_call *call)
+{
+    const struct slice info = bulk_of(call, ASK_INFO);
+    const struct slice id = bulk_of(call, ASK_ID).size > 0 ? bulk_of(call, ASK_ID) : info_text_field(info, "node_id");
+
+    if (info.size == 0) {
+        info_text_copy(n->problem, sizeof n->problem, slice_str(call->error != OK ? call->problem : answer_text(net_call_reply(call, 0))));
+        return;
+    }
+    if (n->row.id[0] != '\0' && id.size > 0 && !slice_equal(id, slice_str(n->row.id))) {
+        snprintf(n->problem, sizeof n->problem, "another node answers at its address");
+        return;
+    }
+    if (!n->is_member)
+        read_own_row(n, bulk_of(call, ASK_NODES));
+    if (n->row.id[0] == '\0')
+        info_text_copy(n->row.id, sizeof n->row.id, id);
+    n->answered = true;
+    n->latency_us = call->elapsed_us;
+    memcpy(n->ip, call->ip, sizeof n->ip);
+    buf_append_slice(&n->info, info);
+    buf_append_slice(&n->info, bulk_of(call, ASK_CLUSTER_INFO));
+    if (net_call_reply(call, ASK_MIGRATIONS)->kind == ANSWER_ARRAY) {
+        n->migrations = call->replies.items[ASK_MIGRATIONS];
+        call->replies.items[ASK_MIGRATIONS] = (struct answer){.kind = ANSWER_NULL};
+    }
+}
+
+static enum err ask_all(const struct admin *a, const struct census_options *o, struct census *c)
+{
+    struct net_call *calls = xcalloc(c->count, sizeof *calls), *next = calls;
+    enum err e = OK;
+
+    for (size_t i = 0; i < c->count; i++)
+        if (c->nodes[i].endpoint.port != 0)
+            prepare(c, o, &c->nodes[i], next++);
+    a->call(a->context, calls, (size_t)(next - calls));
+    next = calls;
+    for (size_t i = 0; i < c->count; i++) {
+        if (c->nodes[i].endpoint.port == 0) {
+            snprintf(c->nodes[i].problem, sizeof c->nodes[i].problem, "it has no address");
+            continue;
+        }
+        if (next->error == ERR_CLOSED)
+            e = net_call_result(next);
+        read_report(&c->nodes[i], next);
+        net_call_fini(next++);
+    }
+    free(calls);
+    return e;
+}
+
+/* ---- The census ---- */
+
+static void node_fini(struct census_node *n)
+{
+    buf_free(&n->info);
+    answer_free(&n->migrations);
+}
+
+static bool is_process(const struct census_node *n, struct slice info)
+{
+    const struct slice run_id = info_text_field(info, "run_id");
+
+    return run_id.size > 0 && slice_equal(run_id, info_text_field(census_info(n), "run_id"));
+}
+
+static bool is_same_node(const struct census *c, const struct census_node *known, const struct census_node *candidate)
+{
+    if (is_process(known, census_info(candidate)) || (candidate->row.id[0] != '\0' && strcmp(known->row.id, candidate->row.id) == 0))
+        return true;
+    return (!candidate->answered || c->kind == CENSUS_GROUP) && census_node_is_at(known, &candidate->endpoint);
+}
+
+/* Removes the candidates that are members, or that were named twice. */
+static void merge_candidates(struct census *c, size_t members)
+{
+    const size_t end = c->count;
+
+    c->count = members;
+    for (size_t i = members; i < end; i++) {
+        size_t same = 0;
+
+        while (same < c->count && !is_same_node(c, &c->nodes[same], &c->nodes[i]))
+            same++;
+        c->candidates[i - members] = same;
+        if (same < c->count)
+            node_fini(&c->nodes[i]);
+        else
+            memmove(&c->nodes[c->count++], &c->nodes[i], sizeof *c->nodes);
+    }
+}
+
+static enum err fill(const struct admin *a, const struct census_options *o, const struct net_call *seed, const struct node_table *t,
+                     struct census *c)
+{
+    c->kind = census_kind_of(bulk_of(seed, ASK_INFO));
+    c->nodes = xcalloc(t->count + o->candidate_count, sizeof *c->nodes);
+    c->candidates = xcalloc(o->candidate_count + 1, sizeof *c->candidates);
+    for (size_t i = 0; i < t->count; i++) {
+        struct census_node *n = &c->nodes[c->count++];
+
+        *n = (struct census_node){.row = t->rows[i], .is_member = true};
+        if (n->row.endpoint.host[0] != '\0' && n->row.endpoint.port != 0)
+            n->endpoint = n->row.endpoint;
+        else if (n->row.is_myself)
+            n->endpoint = seed->to;
+    }
+    for (size_t i = 0; i < o->candidate_count; i++)
+        c->nodes[c->count++].endpoint = o->candidates[i];
+    TRY(ask_all(a, o, c));
+    merge_candidates(c, t->count);
+    for (size_t i = 0; i < t->count; i++)
+        if (t->rows[i].is_myself || is_process(&c->nodes[i], bulk_of(seed, ASK_INFO)))
+            c->seed = i;
+    return OK;
+}
+
+enum err census_take(const struct admin *a, const struct census_options *options, struct census **out)
+{
+    struct net_call *seeds = xcalloc(options->seed_count + 1, sizeof *seeds);
+    struct node_table *table = xcalloc(1, sizeof *table);
+    struct census *c = xcalloc(1, sizeof *c);
+    size_t seed;
+    enum err e;
+
+    check(options->seed_count > 0);
+    e = choose_seed(a, options, seeds, table, &seed);
+    if (e == OK)
+        e = fill(a, options, &seeds[seed], table, c);
+    for (size_t i = 0; i < options->seed_count; i++)
+        net_call_fini(&seeds[i]);
+    free(seeds);
+    node_table_fini(table);
+    free(table);
+    if (e == OK)
+        *out = c;
+    else
+        census_free(c);
+    return e;
+}
+
+void census_free(struct census *c)
+{
+    if (c == NULL)
+        return;
+    for (size_t i = 0; i < c->count; i++)
+        node_fini(&c->nodes[i]);
+    free(c->nodes);
+    free(c->candidates);
+    free(c);
+}

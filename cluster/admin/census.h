@@ -1,0 +1,62 @@
+/*
+ * census.h - asks all nodes of a cluster or group about themselves, and makes the planner's inventory from their replies.
+ */
+#ifndef CAIRN_CLUSTER_ADMIN_CENSUS_H
+#define CAIRN_CLUSTER_ADMIN_CENSUS_H
+
+#include "cluster/admin/admin.h"
+#include "cluster/admin/node_table.h"
+
+struct census_options {
+    const struct net_endpoint *seeds; /* the first of them that knows of slots names the members, or else the first that answers */
+    size_t seed_count;
+    const struct net_endpoint *candidates; /* further nodes, which need not be members yet */
+    size_t candidate_count;
+    bool slot_bytes;   /* also ask the masters for the size of each slot */
+    bool restricted;   /* send only commands that the user of the nodes' own links may run */
+    msec_t timeout_ms; /* for silent nodes, which all wait side by side; 0 stands for CENSUS_TIMEOUT_MS */
+};
+
+enum { CENSUS_TIMEOUT_MS = 5000, CENSUS_FAILED_TIMEOUT_MS = 500 };
+
+enum census_kind { CENSUS_SINGLE, CENSUS_GROUP, CENSUS_CLUSTER };
+
+struct census_node {
+    struct net_endpoint endpoint; /* where to call it; the port is 0 if it has no address */
+    struct node_row row;          /* as the seed lists it, or as a candidate lists itself */
+    bool is_member;               /* the seed lists it */
+
+    bool answered;
+    char problem[NET_CALL_PROBLEM_SIZE]; /* why it has not answered */
+    char ip[NET_HOST_SIZE];              /* the numeric address that answered */
+    struct buf info;                     /* its INFO, followed by its CLUSTER INFO; see info_text.h */
+    struct answer migrations;            /* its reply to CLUSTER GETSLOTMIGRATIONS */
+    int64_t latency_us;
+};
+
+struct census {
+    enum census_kind kind;
+    struct census_node *nodes; /* in the order of the inventory's nodes */
+    size_t count;
+    size_t seed;        /* the node whose list was used */
+    size_t *candidates; /* the node of each candidate in the options */
+};
+
+/* It fails only if no seed answers, or if the caller cancels it. */
+enum err census_take(const struct admin *a, const struct census_options *options, struct census **out) WARN_UNUSED;
+void census_free(struct census *c);
+
+static inline struct slice census_info(const struct census_node *n)
+{
+    return buf_slice(&n->info);
+}
+
+enum census_kind census_kind_of(struct slice info);
+
+/* Whether this is the node's address, by IP address or by host name. */
+bool census_node_is_at(const struct census_node *n, const struct net_endpoint *address);
+
+/* Whether an item of CLUSTER GETSLOTMIGRATIONS has not ended yet. */
+bool census_migration_is_running(const struct answer *migration);
+
+#endif
