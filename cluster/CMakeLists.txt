@@ -68,6 +68,7 @@ room(cluster
         command_reply.c
         command_slots.c
         cron.c
+        guard.c
         nodes_conf.c
         receive.c
         report.c

@@ -7,6 +7,7 @@
 #include "engine/key/row.h"
 #include "engine/set/set.h"
 #include "engine/set/slot/shared.h"
+#include "engine/set/slot_size.h"
 
 enum { PATIENCE_MS = 100 };
 
@@ -59,4 +60,30 @@ void set_slot_disk_bytes(struct set *s, unsigned db, slot_t first, size_t count,
     buf_free(&text);
     buf_free(&bound);
     free(bounds);
+}
+
+/* A slot that is busy counts as flushed, so that the caller never waits. */
+static uint64_t unflushed_bytes(struct set *s, const struct space *space, slot_t number)
+{
+    const struct table *t = &space->slots[number].table;
+    uint64_t bytes = 0;
+
+    if (!slot_visit_within(s, number, 0))
+        return 0;
+    for (uint32_t i = table_next_marked(t, 0); i < t->capacity; i = table_next_marked(t, i + 1)) {
+        const struct obj *o = table_at(t, i);
+
+        bytes += obj_memory(o) + (obj_elements(o) != NULL ? elements_dirty_memory(obj_elements(o)) : 0);
+    }
+    slot_leave(s, number);
+    return bytes;
+}
+
+void set_slot_sizes(struct set *s, unsigned db, uint64_t bytes[SLOTS])
+{
+    const struct space *space = set_space(s, db);
+
+    set_slot_disk_bytes(s, db, 0, SLOTS, bytes);
+    for (unsigned i = 0; space != NULL && i < SLOTS; i++)
+        bytes[i] = atomic_load(&space->slots[i].keys) > 0 ? bytes[i] + unflushed_bytes(s, space, (slot_t)i) : 0;
 }

@@ -5,9 +5,12 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/buf.h"
+#include "cluster/guard.h"
 #include "cluster/placement/survey.h"
 #include "cluster/report.h"
+#include "engine/set/slot_size.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cluster/slot_drop.h"
 #include "server/node/node.h"
@@ -39,6 +42,7 @@ static void print_risk(void *context, struct cluster *core)
     buf_append_slice(out, buf_slice(&reason));
     buf_append_str(out, "\r\n");
     buf_free(&reason);
+    guard_print_sync_set(core, out);
 }
 
 static void section(void *context, struct buf *out)
@@ -56,8 +60,26 @@ static void section(void *context, struct buf *out)
                       (unsigned long long)f.slots, (unsigned long long)f.keys, (unsigned long long)f.freed_bytes);
 }
 
+static void slots_section(void *context, struct buf *out)
+{
+    uint64_t *bytes = xcalloc(SLOTS, sizeof *bytes);
+    const char *separator = "";
+
+    set_slot_sizes(node_set(context), 0, bytes);
+    buf_append_str(out, "slot_bytes:");
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        if (bytes[slot] == 0)
+            continue;
+        buf_append_format(out, "%s%u=%llu", separator, slot, (unsigned long long)bytes[slot]);
+        separator = ",";
+    }
+    buf_append_str(out, "\r\n");
+    free(bytes);
+}
+
 void cluster_info_add(struct watch *w, struct node *n)
 {
     watch_gauge_add(w, "cluster_connections", bus_links, n);
     watch_section_add(w, "cluster", section, n);
+    watch_section_add(w, "slots", slots_section, n);
 }

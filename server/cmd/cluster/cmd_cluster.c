@@ -4,6 +4,8 @@
  * What changes the cluster goes to the core as an event; what reads it is rendered under the service's lock. Both may
  * wait for an fsync of nodes.conf, so they run on pool threads. Slots' keys are the matter of cmd_cluster_slots.c.
  */
+#include "base/clock.h"
+#include "cluster/guard.h"
 #include "cluster/report.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
@@ -11,6 +13,8 @@
 #include "server/cmd/cluster/cmd_cluster_priv.h"
 #include "server/migration/move.h"
 #include "server/run/command.h"
+#include "server/run/execute.h"
+#include "server/run/registry.h"
 #include "server/run/session.h"
 
 #include <stdio.h>
@@ -18,8 +22,11 @@
 
 /* ---- Changing ---- */
 
+enum { DELETION_POLL_MS = 20, DELETION_PATIENCE_MS = 30000 };
+
 struct change {
     struct call *call;
+    const struct slice *guarded_id; /* of CLUSTER GUARDED, or NULL */
     struct cluster_command command;
     struct cluster_reply reply;
     char refusal[MOVE_MESSAGE_MAX]; /* "": none */
@@ -31,17 +38,45 @@ static void run_change(void *context, struct cluster *core)
     struct change *change = context;
     struct call *c = change->call;
     const struct cluster_event event = {.type = CLUSTER_EVENT_COMMAND, .command = &change->command};
+    const char *unsafe = change->guarded_id != NULL ? guard_refusal(core, *change->guarded_id, &change->command) : NULL;
 
-    (void)core;
-    if (!moves_refuse(node_moves(c->node), &change->command, change->refusal))
+    if (unsafe != NULL)
+        snprintf(change->refusal, sizeof change->refusal, "UNSAFE %s", unsafe);
+    else if (!moves_refuse(node_moves(c->node), &change->command, change->refusal))
         cluster_service_step(service(c), &event, &change->reply, c->scratch);
 }
 
-static enum err change(struct call *c, enum cluster_command_type type)
+static void read_keys_until_empty(void *context, struct cluster *core)
 {
-    struct change change = {.call = c, .command = {.type = type, .argc = c->argc - 2, .argv = c->argv + 2}};
+    *(uint64_t *)context = guard_keys_until_empty(core);
+}
+
+/* A master that has given its last slot away looks empty to clients, but is still deleting its copies of the keys. */
+static void await_deletion(struct call *c)
+{
+    uint64_t keys, fewest = UINT64_MAX;
+    msec_t deadline_ms = 0;
+
+    while (!c->session->in_exec && !c->session->in_script && !node_is_stopping(c->node)) {
+        cluster_service_read(service(c), read_keys_until_empty, &keys);
+        if (keys < fewest) {
+            fewest = keys;
+            deadline_ms = clock_steady_ms() + DELETION_PATIENCE_MS;
+        }
+        if (keys == 0 || clock_steady_ms() > deadline_ms)
+            return;
+        clock_nap_ms(DELETION_POLL_MS);
+    }
+}
+
+static enum err change(struct call *c, enum cluster_command_type type, const struct slice *guarded_id)
+{
+    const size_t skip = guarded_id != NULL ? 4 : 2;
+    struct change change = {.call = c, .guarded_id = guarded_id, .command = {.type = type, .argc = c->argc - skip, .argv = c->argv + skip}};
 
     NEEDS_CLUSTER(c);
+    if (guarded_id == NULL && (type == CLUSTER_CMD_RESET || type == CLUSTER_CMD_REPLICATE || type == CLUSTER_CMD_FLUSHSLOTS))
+        await_deletion(c);
     cluster_service_read(service(c), run_change, &change);
     if (change.refusal[0] != '\0')
         return reply_error(c, "%s", change.refusal);
@@ -59,7 +94,7 @@ static enum err change(struct call *c, enum cluster_command_type type)
 #define CHANGE(name, type)                 \
     static enum err name(struct call *c)   \
     {                                      \
-        return change(c, type);            \
+        return change(c, type, NULL);      \
     }
 
 CHANGE(cluster_meet, CLUSTER_CMD_MEET)
@@ -83,7 +118,29 @@ static enum err cluster_setslot(struct call *c)
 
     NEEDS_CLUSTER(c);
     e = moves_setslot(node_moves(c->node), c);
-    return e != ERR_NOT_FOUND ? e : change(c, CLUSTER_CMD_SETSLOT);
+    return e != ERR_NOT_FOUND ? e : change(c, CLUSTER_CMD_SETSLOT, NULL);
+}
+
+/* CLUSTER GUARDED node-id subcommand [argument ...]. The user must also be allowed to run the subcommand itself. */
+static enum err cluster_guarded(struct call *c)
+{
+    static const struct {
+        const char *name;
+        enum cluster_command_type type;
+    } guarded[] = {
+        {"addslotsrange", CLUSTER_CMD_ADDSLOTSRANGE}, {"failover", CLUSTER_CMD_FAILOVER},   {"forget", CLUSTER_CMD_FORGET},
+        {"meet", CLUSTER_CMD_MEET},                   {"replicate", CLUSTER_CMD_REPLICATE}, {"reset", CLUSTER_CMD_RESET},
+    };
+    const struct slice words[] = {c->argv[0], c->argv[3]};
+
+    NEEDS_CLUSTER(c);
+    for (size_t i = 0; i < sizeof guarded / sizeof *guarded; i++) {
+        if (!slice_is(words[1], guarded[i].name))
+            continue;
+        TRY(execute_permit(c->executor, c->session, registry_resolve(node_registry(c->node), words, 2, NULL), words, 2, c->reply));
+        return change(c, guarded[i].type, &c->argv[2]);
+    }
+    return reply_error(c, "ERR CLUSTER GUARDED takes ADDSLOTSRANGE, FAILOVER, FORGET, MEET, REPLICATE or RESET");
 }
 
 /* ---- Texts ---- */
@@ -392,6 +449,7 @@ static enum err cluster_help(struct call *c)
         "FORGET <node-id>", "    Remove a node from this node's table, for at least a minute.",
         "GETKEYSINSLOT <slot> <count>", "    Some keys of a slot.",
         "GETSLOTMIGRATIONS", "    Atomic migrations, and how far they are.",
+        "GUARDED <node-id> <subcommand> [<arg> ...]", "    Run a subcommand only on that node, and only if it endangers no data.",
         "INFO", "    The state of the cluster.",
         "KEYSLOT <key>", "    The slot of a key.",
         "LINKS", "    The bus links of this node.",
@@ -460,9 +518,10 @@ static const struct command_binding rows[] = {
     {"cluster|delslots", cluster_delslots, WAITS},
     {"cluster|delslotsrange", cluster_delslotsrange, WAITS},
     {"cluster|failover", cluster_failover, WAITS},
-    {"cluster|flushslots", cluster_flushslots, WAITS},
+    {"cluster|flushslots", cluster_flushslots, WAITS | COMMAND_LONG},
     {"cluster|forget", cluster_forget, WAITS},
     {"cluster|getslotmigrations", cluster_getslotmigrations, WAITS},
+    {"cluster|guarded", cluster_guarded, WAITS},
     {"cluster|help", cluster_help, QUICK},
     {"cluster|info", cluster_info, READS},
     {"cluster|links", cluster_links, READS},
@@ -472,8 +531,8 @@ static const struct command_binding rows[] = {
     {"cluster|myshardid", cluster_myshardid, READS},
     {"cluster|nodes", cluster_nodes, READS},
     {"cluster|replicas", cluster_replicas, READS},
-    {"cluster|replicate", cluster_replicate, WAITS},
-    {"cluster|reset", cluster_reset, WAITS},
+    {"cluster|replicate", cluster_replicate, WAITS | COMMAND_LONG},
+    {"cluster|reset", cluster_reset, WAITS | COMMAND_LONG},
     {"cluster|saveconfig", cluster_saveconfig, WAITS},
     {"cluster|set-config-epoch", cluster_set_config_epoch, WAITS},
     {"cluster|setslot", cluster_setslot, WAITS | COMMAND_LONG},
