@@ -24,6 +24,7 @@ struct connection {
     msec_t timeout_ms;
     size_t received_bytes; /* in this call */
     bool has_replied, login_refused;
+    const char *tls_hint;
 };
 
 struct net_pool {
@@ -87,7 +88,7 @@ static void keep_idle(struct net_pool *p, struct connection *c)
 /* A connection that ends before its first reply usually has the wrong TLS settings. */
 static enum err explain(const struct connection *c, enum err e)
 {
-    const char *hint = c->client.tls != NULL ? " (does the node require a client certificate?)" : " (does the node require TLS?)";
+    const char *hint = c->client.tls != NULL ? "does the node require a client certificate?" : "does the node require TLS?";
     char text[NET_CALL_PROBLEM_SIZE];
 
     if (e == OK || c->client.failure == NET_CANCELLED)
@@ -95,7 +96,9 @@ static enum err explain(const struct connection *c, enum err e)
     if (c->client.failure == NET_TIMEOUT)
         return err_set(ERR_IO, "timed out");
     snprintf(text, sizeof text, "%s", c->client.failure == NET_TLS && tls_failure() != NULL ? tls_failure() : err_text());
-    return err_set(ERR_IO, "%s%s", text, c->has_replied ? "" : hint);
+    if (c->has_replied)
+        return err_set(ERR_IO, "%s", text);
+    return err_set(ERR_IO, "%s (%s)", text, c->tls_hint != NULL ? c->tls_hint : hint);
 }
 
 static enum err receive(void *context, struct buf *in)
@@ -152,6 +155,7 @@ static enum err dial(const struct net_pool_options *o, struct connection *c)
 {
     c->client = (struct net_client){.fd = -1, .may_wait = o->may_wait, .context = o->context};
     c->source = (struct answer_source){.more = receive, .context = c};
+    c->tls_hint = o->tls_hint;
     if (o->connect(o->context, &c->client, &c->to, c->timeout_ms) != OK)
         return ERR_IO;
     return o->password != NULL && o->password[0] != '\0' ? log_in(o, c) : OK;

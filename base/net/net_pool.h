@@ -13,6 +13,7 @@ enum { NET_POOL_THREADS_MAX = 256, NET_POOL_IDLE_MAX = 256, NET_POOL_REPLY_BYTES
 struct net_pool_options {
     const char *user, *password; /* without a password the pool does not log in; `user` may be NULL */
     msec_t timeout_ms;           /* for calls that have none of their own */
+    const char *tls_hint;        /* optional advice for a connection that ends before its first reply */
 
     /* Connects `c` and starts TLS if that is wanted. The text of an error does not name the address. */
     enum err (*connect)(void *context, struct net_client *c, const struct net_endpoint *to, msec_t timeout_ms);

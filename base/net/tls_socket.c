@@ -61,6 +61,18 @@ static enum err load_files(SSL_CTX *context, const struct tls_client_options *o)
     return OK;
 }
 
+static enum err choose_ciphers(SSL_CTX *context, const struct tls_client_options *o)
+{
+    const char *option = NULL;
+
+    if (o->ciphers != NULL && SSL_CTX_set_cipher_list(context, o->ciphers) != 1)
+        option = "--tls-ciphers";
+    else if (o->ciphersuites != NULL && SSL_CTX_set_ciphersuites(context, o->ciphersuites) != 1)
+        option = "--tls-ciphersuites";
+    ERR_clear_error();
+    return option == NULL ? OK : err_set(ERR_IO, "%s does not list a known cipher", option);
+}
+
 enum err tls_client_context_new(const struct tls_client_options *o, struct ssl_ctx_st **out)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
@@ -70,6 +82,8 @@ enum err tls_client_context_new(const struct tls_client_options *o, struct ssl_c
     (void)SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
     SSL_CTX_set_verify(context, o->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     e = load_files(context, o);
+    if (e == OK)
+        e = choose_ciphers(context, o);
     if (e == OK)
         *out = context;
     else

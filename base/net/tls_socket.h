@@ -18,7 +18,8 @@ struct ssl_st;     /* OpenSSL's SSL, which holds the state of one connection */
 struct tls_client_options {
     const char *ca_file, *ca_dir; /* if both are NULL, the system's authorities are trusted */
     const char *cert_file, *key_file;
-    bool insecure; /* do not verify the server's certificate */
+    const char *ciphers, *ciphersuites; /* for TLS 1.2 and for TLS 1.3, separated by colons */
+    bool insecure;                      /* do not verify the server's certificate */
 };
 
 /* Makes a context that checks the server's chain but not its name, as redis-cli does. ERR_IO: the text names the unusable file. */

@@ -48,5 +48,5 @@ endif()
 foreach(name lua_dialect lua_json lua_msgpack lua_struct)
     fuzzer(${name} SOURCES fuzz_${name}.c USES fuzz_script)
 endforeach()
-fuzzer(operator_input SOURCES fuzz_operator_input.c ../../tools/snapshot/common/moment.c ../../tools/snapshot/client/link_url.c
+fuzzer(operator_input SOURCES fuzz_operator_input.c ../../tools/snapshot/common/moment.c ../../tools/cli/link_url.c
     ../../tools/snapshot/timeline/entry.c USES base)

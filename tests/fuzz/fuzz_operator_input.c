@@ -3,7 +3,7 @@
  */
 #include "base/bom.h"
 #include "base/check.h"
-#include "tools/snapshot/client/link_url.h"
+#include "tools/cli/link_url.h"
 #include "tools/snapshot/common/moment.h"
 #include "tools/snapshot/timeline/entry.h"
 

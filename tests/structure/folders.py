@@ -30,7 +30,9 @@ USES: dict[str, set[str]] = {
     "cluster": {"base"},
     **{folder: BELOW_SERVER | set(SERVER[:at]) for at, folder in enumerate(SERVER)},
     "tools": BELOW_SERVER,
-    "tools/snapshot": BELOW_SERVER | {"tools"},
+    "tools/cli": {"base"},
+    "tools/cluster": {"base", "cluster", "tools", "tools/cli"},
+    "tools/snapshot": BELOW_SERVER | {"tools", "tools/cli"},
 }
 
 # The layers inside a library, from the bottom up. "." stands for the library's own folder, where that is not the last layer.

@@ -19,7 +19,6 @@ add_executable(cairn-snapshot
     client/group_info.c
     client/identity.c
     client/link.c
-    client/link_url.c
     client/master.c
     client/nodes.c
     client/options.c
@@ -71,5 +70,5 @@ add_executable(cairn-snapshot
     cairn_snapshot.c
     ../scratch.c)
 target_link_libraries(cairn-snapshot PRIVATE cairn_persistence cairn_persistence_encrypted cairn_persistence_s3 cairn_engine_store
-    cairn_base_net cairn_flags PkgConfig::OPENSSL)
+    cairn_tools_cli cairn_base_net cairn_flags PkgConfig::OPENSSL)
 set_target_properties(cairn-snapshot PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tools)

@@ -3,7 +3,7 @@
  */
 #include "base/bom.h"
 #include "tests/unit/suite.h"
-#include "tools/snapshot/client/link_url.h"
+#include "tools/cli/link_url.h"
 #include "tools/snapshot/common/moment.h"
 
 static const msec_t NOW_MS = 1709164800123; /* 2024-02-29 00:00:00.123 UTC */

@@ -4,14 +4,12 @@
 #include "tools/snapshot/client/link.h"
 
 #include "base/alloc.h"
-#include "base/bom.h"
 #include "base/net/net_client.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { READ_BYTES = 256 << 10, PASSWORD_MAX = 4096 };
+enum { READ_BYTES = 256 << 10 };
 
 struct link {
     struct net_client net;
@@ -117,10 +115,8 @@ static enum err dial(struct link *l, const struct link_options *o)
 
 static enum err secure(struct link *l, const struct link_options *o)
 {
-    const struct tls_client_options options = {
-        .ca_file = o->cacert, .ca_dir = o->cacertdir, .cert_file = o->cert, .key_file = o->key, .insecure = o->insecure};
     struct ssl_ctx_st *context;
-    enum err e = tls_client_context_new(&options, &context);
+    enum err e = link_options_tls(o, &context);
 
     if (e != OK)
         return err_context(e, "%s: TLS", l->address);
@@ -131,42 +127,16 @@ static enum err secure(struct link *l, const struct link_options *o)
 
 /* ---- Logging in ---- */
 
-static enum err password_read(const char *path, char out[PASSWORD_MAX])
-{
-    uint8_t file[4 * PASSWORD_MAX];
-    FILE *f = fopen(path, "re");
-    struct buf text = {0};
-    size_t n, line = 0;
-    enum err e = OK;
-
-    if (f == NULL)
-        return err_set(ERR_INVALID, "%s: %s", path, strerror(errno));
-    n = fread(file, 1, sizeof file, f);
-    if (ferror(f))
-        e = err_set(ERR_INVALID, "%s: %s", path, strerror(errno));
-    else if (!bom_decode(slice_of(file, n), &text))
-        e = err_set(ERR_INVALID, "%s is not valid UTF-16: save it as UTF-8", path);
-    fclose(f);
-    while (line < text.size && text.data[line] != '\r' && text.data[line] != '\n')
-        line++;
-    if (e == OK && (line == 0 || line >= PASSWORD_MAX || memchr(text.data, '\0', line) != NULL))
-        e = err_set(ERR_INVALID, "%s: the first line holds no password (it must be text of 1 to %d bytes)", path, PASSWORD_MAX - 1);
-    if (e == OK)
-        snprintf(out, PASSWORD_MAX, "%.*s", (int)line, (const char *)text.data);
-    buf_free(&text);
-    return e;
-}
-
 static enum err log_in(struct link *l, const struct link_options *o)
 {
-    char of_file[PASSWORD_MAX];
+    char of_file[LINK_PASSWORD_MAX];
     const char *password = o->password;
     struct answer r;
 
     if (o->no_login)
         return OK;
     if (password == NULL && o->password_file != NULL) {
-        TRY(password_read(o->password_file, of_file));
+        TRY(link_options_read_password(o->password_file, of_file));
         password = of_file;
     }
     if (password == NULL)

@@ -6,18 +6,7 @@
 
 #include "base/words.h"
 #include "base/net/answer.h"
-
-#include <stdbool.h>
-
-/* As the options say; strings are borrowed and may be NULL. */
-struct link_options {
-    const char *host, *port, *socket;
-    const char *user, *password, *password_file; /* neither: REDISCLI_AUTH */
-    bool tls, insecure;
-    bool no_login; /* not even from REDISCLI_AUTH */
-    const char *cacert, *cacertdir, *cert, *key, *sni;
-    long timeout_s;
-};
+#include "tools/cli/link_options.h"
 
 struct link;
 

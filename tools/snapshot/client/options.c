@@ -1,169 +1,60 @@
 /*
- * options.c - rows of options, found, read and described. Options of connections are called as redis-cli calls them.
+ * options.c - the tables of options that a command of cairn-snapshot has, its help, and its exit status.
  */
 #include "tools/snapshot/client/options.h"
 
-#include "base/num.h"
-#include "tools/snapshot/client/link_url.h"
+enum { WORDS_MAX = 64 };
+enum { HELP_TABLE, OWN_TABLE, ADDRESS_TABLE, ACCESS_TABLE, TABLES };
 
-enum { LINK_ROWS = 17, HELP_COLUMN = 28, WORDS_MAX = 64 };
-
-static void link_rows(struct link_options *l, struct option_row rows[LINK_ROWS])
-{
-    static bool ignored;
-    const struct option_row all[LINK_ROWS] = {
-        {"--host", "-h", OPTION_TEXT, &l->host, "HOST", "the host of the node (default: 127.0.0.1)"},
-        {"--port", "-p", OPTION_TEXT, &l->port, "PORT", "the port of the node (default: 6379)"},
-        {"--socket", "-s", OPTION_TEXT, &l->socket, "PATH", "the node's Unix socket, instead of host and port"},
-        {"--uri", "-u", OPTION_URL, l, "URL", "the node as redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://... for TLS"},
-        {"--user", NULL, OPTION_TEXT, &l->user, "NAME", "log in as this user (default: the user \"default\")"},
-        {"--password-file", NULL, OPTION_TEXT, &l->password_file, "FILE",
-         "read the password from the first line of this file (default: REDISCLI_AUTH)"},
-        {"--pass", "-a", OPTION_TEXT, &l->password, "TEXT", "the password; other users can see it in the process list"},
-        {"--no-auth-warning", NULL, OPTION_FLAG, &ignored, NULL, "has no effect"},
-        {"--timeout", NULL, OPTION_NUMBER, &l->timeout_s, "SECONDS", "how long to wait for a reply (default: 600)"},
-        {"--tls", NULL, OPTION_FLAG, &l->tls, NULL, "connect with TLS"},
-        {"--cacert", NULL, OPTION_TEXT, &l->cacert, "FILE", "the CA certificates to trust (default: the system's)"},
-        {"--cacertdir", NULL, OPTION_TEXT, &l->cacertdir, "DIR", "a directory of CA certificates to trust"},
-        {"--cert", NULL, OPTION_TEXT, &l->cert, "FILE", "the client certificate"},
-        {"--key", NULL, OPTION_TEXT, &l->key, "FILE", "the private key of the client certificate"},
-        {"--sni", NULL, OPTION_TEXT, &l->sni, "NAME", "the server name to send in the TLS handshake"},
-        {"--insecure", NULL, OPTION_FLAG, &l->insecure, NULL, "do not verify the server's certificate"},
-        {NULL, NULL, OPTION_FLAG, NULL, NULL, NULL},
-    };
-
-    memcpy(rows, all, sizeof all);
-}
-
-/* ---- Help ---- */
-
-static void row_print(const struct option_row *r)
-{
-    int n = printf("  %s%s%s%s%s", r->alias != NULL ? r->alias : "", r->alias != NULL ? ", " : "", r->name, r->word != NULL ? " " : "",
-                   r->word != NULL ? r->word : "");
-
-    printf("%*s%s\n", n < HELP_COLUMN ? HELP_COLUMN - n : 2, "", r->help);
-}
-
-static void help_print(const struct command_words *c, const struct option_row *link)
+static void help_print(const struct command_words *c, const struct option_table tables[TABLES])
 {
     printf("usage: cairn-snapshot %s\n\n%s\n", c->usage, c->about);
     if (c->count > 0)
         printf("Options:\n");
-    for (size_t i = 0; i < c->count; i++)
-        row_print(&c->rows[i]);
+    option_print_help(&tables[OWN_TABLE]);
     if (c->link == NULL)
         return;
     printf("%sConnection options, as in redis-cli:\n", c->count > 0 ? "\n" : "");
-    for (; link->name != NULL; link++)
-        row_print(link);
-}
-
-/* ---- Values ---- */
-
-static bool bytes_parse(const char *text, uint64_t *out)
-{
-    static const struct {
-        const char *name;
-        uint64_t bytes;
-    } units[] = {{"", 1}, {"b", 1}, {"k", 1000}, {"kb", 1 << 10}, {"m", 1000000}, {"mb", 1 << 20}, {"g", 1000000000}, {"gb", 1 << 30}};
-    size_t digits = strspn(text, "0123456789");
-    uint64_t number;
-
-    if (!num_parse_u64(slice_of(text, digits), &number))
-        return false;
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        if (slice_is(slice_str(text + digits), units[i].name))
-            return !__builtin_mul_overflow(number, units[i].bytes, out);
-    return false;
-}
-
-static enum err value_set(const struct option_row *r, const char *text)
-{
-    static char url_strings[LINK_URL_BYTES_MAX];
-    int64_t number;
-
-    switch (r->kind) {
-    case OPTION_FLAG:
-        *(bool *)r->value = true;
-        return OK;
-    case OPTION_TEXT:
-        *(const char **)r->value = text;
-        return OK;
-    case OPTION_NUMBER:
-        if (!num_parse_i64(slice_str(text), &number) || number < 0)
-            return err_set(ERR_SYNTAX, "%s %s: not a number of 0 or more", r->name, text);
-        *(long *)r->value = (long)number;
-        return OK;
-    case OPTION_BYTES:
-        return bytes_parse(text, r->value) ? OK : err_set(ERR_SYNTAX, "%s %s: not a size such as 500kb or 20mb", r->name, text);
-    case OPTION_URL:
-        return link_url_parse(text, url_strings, r->value);
-    }
-    return ERR_SYNTAX;
-}
-
-/* ---- Words ---- */
-
-static bool names(const struct option_row *r, const char *word, size_t size)
-{
-    return (strlen(r->name) == size && memcmp(r->name, word, size) == 0) ||
-           (r->alias != NULL && strlen(r->alias) == size && memcmp(r->alias, word, size) == 0);
-}
-
-static const struct option_row *find(const struct command_words *c, const struct option_row *link, const char *word, size_t size)
-{
-    for (size_t i = 0; i < c->count; i++)
-        if (names(&c->rows[i], word, size))
-            return &c->rows[i];
-    for (; c->link != NULL && link->name != NULL; link++)
-        if (names(link, word, size))
-            return link;
-    return NULL;
-}
-
-/* "--name value" or "--name=value"; *i moves to the last word that was used. */
-static enum err option_take(const struct command_words *c, const struct option_row *link, int argc, char **argv, int *i)
-{
-    const char *word = argv[*i], *equals = strncmp(word, "--", 2) == 0 ? strchr(word, '=') : NULL;
-    const struct option_row *r = find(c, link, word, equals != NULL ? (size_t)(equals - word) : strlen(word));
-
-    if (r == NULL)
-        return err_set(ERR_SYNTAX, "unknown option %s", word);
-    if (r->kind == OPTION_FLAG)
-        return equals == NULL ? value_set(r, NULL) : err_set(ERR_SYNTAX, "%s takes no value", r->name);
-    if (equals != NULL)
-        return value_set(r, equals + 1);
-    if (*i + 1 == argc)
-        return err_set(ERR_SYNTAX, "%s needs a value", word);
-    return value_set(r, argv[++*i]);
+    option_print_help(&tables[ADDRESS_TABLE]);
+    option_print_help(&tables[ACCESS_TABLE]);
 }
 
 /* `words` has room for c->most. ERR_CLOSED: --help was printed. ERR_SYNTAX: the text says what is wrong. */
 static enum err options_parse(const struct command_words *c, int argc, char **argv, const char **words, size_t *found)
 {
-    struct option_row link[LINK_ROWS] = {{0}};
-    bool only_words = false;
+    struct link_options unused, *l = c->link != NULL ? c->link : &unused;
+    bool wants_help = false;
+    const struct option_row help = {.name = "--help", .kind = OPTION_FLAG, .value = &wants_help};
+    const struct option_row address[] = {
+        {"--host", "-h", OPTION_TEXT, &l->host, "HOST", "the host of the node (default: 127.0.0.1)"},
+        {"--port", "-p", OPTION_TEXT, &l->port, "PORT", "the port of the node (default: 6379)"},
+        {"--socket", "-s", OPTION_TEXT, &l->socket, "PATH", "the node's Unix socket, instead of host and port"},
+        {"--uri", "-u", OPTION_URL, l, "URL", "the node as redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://... for TLS"},
+        {"--timeout", NULL, OPTION_NUMBER, &l->timeout_s, "SECONDS", "how long to wait for a reply (default: 600)"},
+    };
+    struct option_row access[LINK_OPTION_ROWS];
+    const struct option_table tables[TABLES] = {
+        [HELP_TABLE] = {.rows = &help, .count = 1},
+        [OWN_TABLE] = {.rows = c->rows, .count = c->count},
+        [ADDRESS_TABLE] = {.rows = address, .count = sizeof address / sizeof *address},
+        [ACCESS_TABLE] = {.rows = access, .count = LINK_OPTION_ROWS},
+    };
+    struct option_parser parser = {.tables = tables, .table_count = c->link != NULL ? TABLES : ADDRESS_TABLE, .rest = argv + 1};
+    struct option_item item;
 
-    if (c->link != NULL) {
-        *c->link = (struct link_options){.host = "127.0.0.1", .port = "6379", .timeout_s = 600};
-        link_rows(c->link, link);
-    }
+    *l = (struct link_options){.host = "127.0.0.1", .port = "6379", .timeout_s = 600};
+    link_options_rows(l, access);
     *found = 0;
-    for (int i = 1; i < argc; i++) {
-        if (!only_words && strcmp(argv[i], "--help") == 0) {
-            help_print(c, link);
+    while (parser.rest < argv + argc) {
+        TRY(option_next(&parser, &item));
+        if (wants_help) {
+            help_print(c, tables);
             return ERR_CLOSED;
         }
-        if (!only_words && strcmp(argv[i], "--") == 0) {
-            only_words = true;
-        } else if (!only_words && argv[i][0] == '-' && argv[i][1] != '\0') {
-            TRY(option_take(c, link, argc, argv, &i));
-        } else if (*found == c->most) {
-            return err_set(ERR_SYNTAX, "too many arguments: %s", argv[i]);
-        } else {
-            words[(*found)++] = argv[i];
-        }
+        if (item.argument != NULL && *found == c->most)
+            return err_set(ERR_SYNTAX, "too many arguments: %s", item.argument);
+        if (item.argument != NULL)
+            words[(*found)++] = item.argument;
     }
     return *found >= c->least ? OK : err_set(ERR_SYNTAX, "arguments are missing");
 }

@@ -8,23 +8,6 @@
 
 #include <stdio.h>
 
-enum option_kind {
-    OPTION_FLAG,   /* bool */
-    OPTION_TEXT,   /* const char * */
-    OPTION_NUMBER, /* long, not negative */
-    OPTION_BYTES,  /* uint64_t: 100, 100kb, 10mb, 1gb */
-    OPTION_URL,    /* struct link_options: redis://... */
-};
-
-struct option_row {
-    const char *name;  /* "--port" */
-    const char *alias; /* "-p", or NULL */
-    enum option_kind kind;
-    void *value;
-    const char *word;  /* what the help calls the value; NULL: none */
-    const char *help;
-};
-
 struct command_words {
     const char *usage;        /* "backup [OPTIONS] REPOSITORY" */
     const char *about;        /* lines of text */

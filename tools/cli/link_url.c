@@ -1,7 +1,7 @@
 /*
  * link_url.c - cuts a copy of the URL into its parts. As in redis-cli, a single word before the "@" is the password.
  */
-#include "tools/snapshot/client/link_url.h"
+#include "tools/cli/link_url.h"
 
 #include "base/num.h"
 

@@ -1,10 +1,10 @@
 /*
  * link_url.h - the option -u, as redis-cli takes it: redis://[[USER]:PASSWORD@]HOST[:PORT][/0], or rediss:// for TLS.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_LINK_URL_H
-#define CAIRN_TOOLS_SNAPSHOT_CLIENT_LINK_URL_H
+#ifndef CAIRN_TOOLS_CLI_LINK_URL_H
+#define CAIRN_TOOLS_CLI_LINK_URL_H
 
-#include "tools/snapshot/client/link.h"
+#include "tools/cli/link_options.h"
 
 enum { LINK_URL_BYTES_MAX = 8192 };
 

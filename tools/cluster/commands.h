@@ -1,0 +1,25 @@
+/*
+ * commands.h - the commands of cairn-cluster.
+ */
+#ifndef CAIRN_TOOLS_CLUSTER_COMMANDS_H
+#define CAIRN_TOOLS_CLUSTER_COMMANDS_H
+
+#include "tools/cluster/session.h"
+
+enum { COMMAND_WORDS_MAX = 4096 };
+
+struct command {
+    const char *name;
+    const char *synopsis;      /* the command takes the options that are named here, and the connection options */
+    const char *other_options; /* further options that it accepts, separated by spaces, or NULL */
+    const char *help;
+    size_t words_min, words_max; /* the arguments after the first HOST:PORT */
+    bool takes_dashes;           /* see struct option_parser */
+
+    /* ERR_SYNTAX gives the exit status 2, and other errors give 1. The error's text is printed, except for ERR_REPLIED. */
+    enum err (*run)(struct session *s, const struct arguments *a);
+};
+
+extern const struct command commands[]; /* up to a row without a name */
+
+#endif
