@@ -6,7 +6,8 @@
  *   load -p PORT ... [-d VALUE_BYTES] GET|SET          short for GET key:__rand_int__ and SET key:__rand_int__ VALUE
  *
  * Each __rand_int__ becomes a random number below KEYS in twelve digits, as in redis-benchmark; __next_int__ counts the
- * requests, modulo KEYS. Each connection sends PIPELINE requests, reads all their replies and sends the next ones.
+ * requests, modulo KEYS; __same_int__ repeats the last of these numbers. __wide_int__ is any random number of twelve digits.
+ * Each connection sends PIPELINE requests, reads all their replies and sends the next ones.
  * A request may be several commands, with the word ";" between them. The word __value__ becomes VALUE_BYTES bytes, of which the first half
  * is random in each request, so that it compresses to about half. Further options:
  *
@@ -46,8 +47,8 @@ enum {
     PIPELINE_MAX = 1000,
     VALUE_BYTES_MAX = 1 << 20,
     KEY_DIGITS = 12,
-    WORDS_MAX = 256,
-    PLACES_MAX = 256, /* in one request */
+    WORDS_MAX = 1024,
+    PLACES_MAX = 1024, /* in one request */
     INPUT_BYTES = 256 << 10,
     SLOT_BYTES = (4 << 10) + 192, /* not a power of two: they would share a set of the processor's cache */
     STEPS = 32,                   /* of a doubling of the latency: each bucket is 3 % wide */
@@ -72,7 +73,9 @@ static struct {
     uint64_t keys, first, value_bytes, requests, seconds, seed;
 } options = {.address = "127.0.0.1", .clients = 50, .pipeline = 1, .keys = 1000000, .value_bytes = 128, .seconds = 5, .seed = 1};
 
-enum place_kind { PLACE_RANDOM, PLACE_NEXT, PLACE_VALUE };
+enum place_kind { PLACE_RANDOM, PLACE_NEXT, PLACE_SAME, PLACE_WIDE, PLACE_VALUE };
+
+static const char *const number_names[PLACE_VALUE] = {"__rand_int__", "__next_int__", "__same_int__", "__wide_int__"};
 
 struct pattern { /* Each request is a copy of a pattern, with its places filled in. */
     struct buf text;
@@ -157,6 +160,17 @@ static uint64_t zipf_key(void)
     return rng_below(&hash, options.keys);
 }
 
+static uint64_t number_for(enum place_kind kind)
+{
+    static uint64_t last;
+
+    if (kind == PLACE_NEXT)
+        last = (options.first + sent) % options.keys;
+    else if (kind == PLACE_RANDOM)
+        last = options.zipf ? zipf_key() : rng_below(&rng, options.keys);
+    return kind == PLACE_WIDE ? rng_next(&rng) : last;
+}
+
 static void fill_place(char *to, enum place_kind kind)
 {
     uint64_t key;
@@ -168,7 +182,7 @@ static void fill_place(char *to, enum place_kind kind)
         }
         return;
     }
-    key = kind == PLACE_NEXT ? (options.first + sent) % options.keys : options.zipf ? zipf_key() : rng_below(&rng, options.keys);
+    key = number_for(kind);
     for (int d = KEY_DIGITS - 1; d >= 0; d--, key /= 10)
         to[d] = (char)('0' + key % 10);
 }
@@ -338,10 +352,9 @@ static void add_word(struct pattern *p, struct slice word, struct slice value)
     if (is_value)
         add_place(p, at, PLACE_VALUE);
     for (size_t i = 0; i + KEY_DIGITS <= word.size; i++)
-        if (memcmp(word.data + i, "__rand_int__", KEY_DIGITS) == 0)
-            add_place(p, at + i, PLACE_RANDOM);
-        else if (memcmp(word.data + i, "__next_int__", KEY_DIGITS) == 0)
-            add_place(p, at + i, PLACE_NEXT);
+        for (enum place_kind kind = 0; kind < PLACE_VALUE; kind++)
+            if (memcmp(word.data + i, number_names[kind], KEY_DIGITS) == 0)
+                add_place(p, at + i, kind);
 }
 
 static void make_pattern(struct pattern *p, char **argv, size_t argc)
