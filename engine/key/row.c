@@ -164,6 +164,13 @@ void row_successor(struct buf *bound)
     bound->data[bound->size - 1]++;
 }
 
+uint64_t row_collection(struct slice bytes)
+{
+    bool is_element = bytes.size >= 3 + sizeof(uint64_t) && (bytes.data[2] == ROW_ELEMENT || bytes.data[2] == ROW_SCORE);
+
+    return is_element ? get_u64(bytes.data + 3) << 8 | bytes.data[2] : 0;
+}
+
 enum err row_parse(struct slice bytes, struct row *out)
 {
     struct row row = {0};

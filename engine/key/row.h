@@ -65,6 +65,9 @@ void row_id_resolve(slot_t *slot, uint64_t *id);            /* from a key's slot
 /* Turns a lower bound into the smallest key behind every key that has it as a prefix. */
 void row_successor(struct buf *bound);
 
+/* Returns a number that the E rows of one id share, another for its S rows, and 0 for any other row. */
+uint64_t row_collection(struct slice bytes);
+
 /* A row key taken apart; slices borrow from the parsed bytes. Fields that the kind does not have stay zero. */
 struct row {
     slot_t slot;

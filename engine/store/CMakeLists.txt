@@ -1,5 +1,6 @@
 room(engine_store
     SOURCES
+        rocksdb/block_ends.cc
         rocksdb/block_keys.c
         rocksdb/compaction_rocksdb.cc
         rocksdb/damage_rocksdb.cc
@@ -40,7 +41,8 @@ string(REPLACE cxx_std_ -std=gnu++ standard_option ${ROCKSDB_CXX_STANDARD})
 target_compile_options(cairn_engine_store PRIVATE $<$<COMPILE_LANGUAGE:CXX>:${standard_option}>)
 # RocksDB's own objects are not instrumented, and the fuzzers are linked as C, without the C++ part of that runtime.
 set_source_files_properties(rocksdb/files_rocksdb.cc rocksdb/damage_rocksdb.cc rocksdb/compaction_rocksdb.cc rocksdb/file_system_rocksdb.cc rocksdb/heap_rocksdb.cc
-    rocksdb/manifest_rocksdb.cc rocksdb/info_log_rocksdb.cc rocksdb/defaults_rocksdb.cc PROPERTIES COMPILE_OPTIONS -fno-sanitize=undefined)
+    rocksdb/manifest_rocksdb.cc rocksdb/info_log_rocksdb.cc rocksdb/defaults_rocksdb.cc rocksdb/block_ends.cc
+    PROPERTIES COMPILE_OPTIONS -fno-sanitize=undefined)
 
 # tools/build-rocksdb makes the program. Here it is only compiled, so that a mistake shows at once.
 add_library(store_training OBJECT training.c)

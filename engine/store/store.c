@@ -7,6 +7,8 @@
  * Does not know the log, slots' meaning or objects.
  */
 #include "base/spool.h"
+#include "engine/key/row.h"
+#include "engine/store/rocksdb/block_ends.h"
 #include "engine/store/rocksdb/compaction_rocksdb.h"
 #include "engine/store/rocksdb/damage_rocksdb.h"
 #include "engine/store/rocksdb/defaults_rocksdb.h"
@@ -31,8 +33,8 @@ enum {
     BUFFERS_MAX = 64,       /* RocksDB would stop writes, with slots locked: the working set slows its writers (store_behind) */
     JOBS_MIN = 2,
     JOBS_MAX = 16,
-    BLOCK_BYTES = 4096,
     INDEX_RESTART = 16, /* keys and offsets as differences: the index takes a third */
+    LEVEL0_BLOOM_BITS = 16, /* level 0 has few of the rows but most of the filters that a look-up asks, each of which may err */
     LEAN_ARENA_BYTES = 16 << 10,
     DIRECT_FILES_MAX = 4096,
     DIRECT_FILES_PART = 4, /* of max_open_files, if that is at least DIRECT_FILES_MAX */
@@ -75,13 +77,18 @@ static int direct_files(const struct store_options *o)
     return o->max_open_files >= DIRECT_FILES_MAX ? o->max_open_files / DIRECT_FILES_PART : 0;
 }
 
-static void table_options_set(rocksdb_options_t *options, rocksdb_cache_t *cache)
+static uint64_t collection_of(const char *key, size_t size)
+{
+    return row_collection(slice_of(key, size));
+}
+
+static void table_options_set(rocksdb_options_t *options, rocksdb_cache_t *cache, double bloom_bits)
 {
     rocksdb_block_based_table_options_t *table = defaults_rocksdb_table();
 
-    rocksdb_block_based_options_set_block_size(table, BLOCK_BYTES);
+    block_ends_install(table, collection_of);
     rocksdb_block_based_options_set_block_cache(table, cache);
-    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
+    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(bloom_bits));
     rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 0); /* partitions of them are cached all the same */
     rocksdb_block_based_options_set_metadata_block_size(table, BLOCK_BYTES);
@@ -125,7 +132,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     rocksdb_options_set_info_log_level(options, INFO_LOG_WARNINGS);
     rocksdb_options_set_keep_log_file_num(options, 4);
     rocksdb_options_set_max_manifest_file_size(options, 16 << 20);
-    table_options_set(options, s->cache);
+    table_options_set(options, s->cache, for_sst ? LEVEL0_BLOOM_BITS : BLOOM_BITS_PER_KEY);
     file_system_partition_when(options, metadata_partitioned, s);
     return options;
 }

@@ -71,6 +71,7 @@ target_link_options(test_store_faults PRIVATE -Wl,--wrap=preadv2,--wrap=pread,--
 unit_test(scan_buffers SOURCES test_scan_buffers.c USES engine_store)
 target_link_options(test_scan_buffers PRIVATE -Wl,--wrap=pread)
 unit_test(levels SOURCES test_levels.c USES engine_store)
+unit_test(block_ends SOURCES test_block_ends.c USES engine_store)
 unit_test(level0 SOURCES test_level0.c USES engine_store)
 unit_test(file_order SOURCES test_file_order.c USES engine_store)
 target_link_libraries(test_file_order PRIVATE rocksdb)
