@@ -16,7 +16,6 @@ enum {
     INGEST_BYTES_MIN = 1 << 20,
     INGEST_BYTES_MAX = 8 << 20,
     SMALL_FILE_BYTES_MIN = 256 << 10,
-    HINTS_PART = 16, /* of the rows; fewer hints cost little */
     PATH_BYTES = 4096,
 };
 
@@ -127,26 +126,15 @@ static enum err write_file(struct set *s, struct flight *f, size_t first, size_t
 }
 
 /*
- * RocksDB puts a file into the deepest level that it can, so the first passes of a new database would lie below level 1 for ever. That
- * saves some compaction, but it disables hint_filter.c, which saves much more if keys expire.
+ * RocksDB puts a file into the deepest level that it can. The first passes of a new database would each take a level and stay there,
+ * uncompressed. Every read would have to ask them all, and hint_filter.c could not work. A second file that repeats the last row keeps the
+ * first one in level 0.
  */
-static bool belongs_in_level0(struct set *s, const struct flight *f)
-{
-    size_t hints = 0;
-
-    if (!store_is_empty_below(s->store, set_family(s, f->space), 0))
-        return false;
-    for (size_t i = 0; i < f->object_count; i++)
-        hints += f->objects[i].hint_ms != 0;
-    return hints > f->row_count / HINTS_PART;
-}
-
-/* A second file that repeats the last row keeps the first one in level 0. */
 static enum err land_by_ingest(struct set *s, struct flight *f)
 {
     char path[PATH_BYTES], repeated[PATH_BYTES];
     const char *const paths[] = {path, repeated};
-    size_t count = belongs_in_level0(s, f) ? 2 : 1;
+    size_t count = store_is_empty_below(s->store, set_family(s, f->space), 0) ? 2 : 1;
     enum err e = OK;
 
     if (f->unordered)
