@@ -35,21 +35,32 @@ static bool fits(struct txn *t, uint64_t more, bool evicts)
            (evicts || atomic_load_explicit(&cache_of(t->set)->bytes, memory_order_relaxed) + (int64_t)more < budget);
 }
 
+static uint64_t count_live(const struct elements *e)
+{
+    uint64_t count = 0;
+
+    for (const struct segment *s = e->segments; s < e->segments + e->segment_count; s++)
+        for (uint32_t i = 0; i < s->capacity; i++)
+            count += s->cells[i] != 0 && !element_of_cell(s->cells[i])->tomb;
+    return count;
+}
+
 /* All members into memory. ERR_NOT_FOUND: they are too long for that, or other transactions have taken the room. */
 static enum err fetch(struct txn *t, struct obj *o)
 {
     struct txn_cursor c;
-    uint64_t n = 0;
+    uint64_t n;
     enum err e;
 
     if (obj_elements(o)->too_long)
         return ERR_NOT_FOUND;
-    TRY(txn_elements(t, o, 0, &c)); /* what memory has beyond the store is there now */
+    if (obj_elements(o)->change_count + obj_elements(o)->flying_count > obj_count(o)) /* most rows may be deleted, and should go soon */
+        TRY(rows_down(t, o));
+    TRY(store_elements(t, o, &c));
     while ((e = txn_cursor_next(&c)) == OK && fits(t, obj_elements(o)->bytes, true) && !bounds_is_crowded(t)) {
         if (elements_find(obj_elements(o), c.hash, c.name) == NULL)
             (void)elements_remember(obj_elements(o), c.hash, c.name, c.value);
         obj_charge(&t->account, o);
-        n++;
     }
     txn_cursor_close(&c);
     obj_charge(&t->account, o);
@@ -58,7 +69,7 @@ static enum err fetch(struct txn *t, struct obj *o)
         obj_elements(o)->rank_cost = 0;
     if (e != ERR_NOT_FOUND)
         return e == OK ? ERR_NOT_FOUND : e;
-    if (n != obj_count(o))
+    if ((n = count_live(obj_elements(o))) != obj_count(o))
         return err_set(ERR_CORRUPT, "a collection has %llu rows, not %llu", (unsigned long long)n,
                        (unsigned long long)obj_count(o));
     obj_elements(o)->complete = true;
@@ -70,7 +81,7 @@ enum err elements_fetch(struct txn *t, struct obj *o)
     enum obj_rows rows = obj_rows(o->type);
 
     if (o->form != OBJ_BIG || (rows != OBJ_ROWS_NAMED && rows != OBJ_ROWS_SCORED) || obj_count(o) > FETCH_MAX ||
-        !fits(t, obj_count(o) * MEMBER_BYTES, false))
+        !fits(t, obj_count(o) * MEMBER_BYTES, obj_count(o) <= OBJ_PACKED_ENTRIES_MAX))
         return ERR_NOT_FOUND;
     if (obj_elements(o) == NULL)
         obj_elements_set(o, elements_new(o->type, false));

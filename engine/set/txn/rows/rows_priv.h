@@ -55,6 +55,8 @@ enum store_tier tier_of(const struct txn *t);
 
 /* ranks.c: all elements of a hash, set or sorted set into memory, if they are few and there is room; ERR_NOT_FOUND: they are not */
 enum err elements_fetch(struct txn *t, struct obj *o);
+/* walks.c: walks the named elements as the store has them. The caller must lay those in memory over them. */
+enum err store_elements(struct txn *t, struct obj *o, struct txn_cursor *c);
 /* ranks.c: a walk by score in memory; ERR_NOT_FOUND: the store must be walked */
 enum err order_walk(struct txn *t, struct obj *o, double score, struct slice member, bool reverse, struct txn_cursor *c);
 enum err order_walk_next(struct txn_cursor *c);

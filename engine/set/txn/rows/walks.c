@@ -53,6 +53,13 @@ enum err txn_elements(struct txn *t, struct obj *o, uint32_t from_hash, struct t
     return OK;
 }
 
+enum err store_elements(struct txn *t, struct obj *o, struct txn_cursor *c)
+{
+    rows_land(t);
+    row_element(&t->row, o->slot, obj_big_get(o).id, obj_elements(o)->hash_min, (struct slice){0});
+    return walk(t, o, WALK_NAMES, false, c);
+}
+
 static enum err store_indexes(struct txn *t, struct obj *o, uint64_t index, bool reverse, struct txn_cursor *c)
 {
     TRY(rows_down(t, o));
