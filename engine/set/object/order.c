@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-enum { FILL = ORDER_BLOCK_MAX * 3 / 4 };
+enum { FILL = ORDER_BLOCK_MAX * 3 / 4, ROOM_MIN = ORDER_BLOCK_MAX / 16 };
 
 static inline int compare(const struct order_entry *e, double score, struct slice member)
 {
@@ -33,7 +33,7 @@ static int by_order(const void *a, const void *b)
 static void block_insert(struct order *o, uint32_t at)
 {
     if (o->block_count == o->block_capacity) {
-        o->block_capacity = o->block_capacity != 0 ? o->block_capacity * 2 : 8;
+        o->block_capacity = o->block_capacity != 0 ? o->block_capacity * 2 : 1;
         o->blocks = xrealloc(o->blocks, o->block_capacity * sizeof *o->blocks);
         o->sizes = xrealloc(o->sizes, o->block_capacity * sizeof *o->sizes);
         o->lasts = xrealloc(o->lasts, o->block_capacity * sizeof *o->lasts);
@@ -41,7 +41,7 @@ static void block_insert(struct order *o, uint32_t at)
     memmove(o->blocks + at + 1, o->blocks + at, (o->block_count - at) * sizeof *o->blocks);
     memmove(o->sizes + at + 1, o->sizes + at, (o->block_count - at) * sizeof *o->sizes);
     memmove(o->lasts + at + 1, o->lasts + at, (o->block_count - at) * sizeof *o->lasts);
-    o->blocks[at] = xmalloc(sizeof **o->blocks);
+    o->blocks[at] = xmalloc(o->room * sizeof **o->blocks);
     o->sizes[at] = 0;
     o->block_count++;
 }
@@ -59,27 +59,28 @@ static void block_remove(struct order *o, uint32_t at)
 static void block_resize(struct order *o, uint32_t at, uint32_t size)
 {
     o->sizes[at] = size;
-    o->lasts[at] = o->blocks[at]->entries[size - 1].score;
+    o->lasts[at] = o->blocks[at][size - 1].score;
 }
 
 static inline bool block_is_before(const struct order *o, uint32_t at, double score, struct slice member)
 {
     if (o->lasts[at] != score)
         return o->lasts[at] < score;
-    return compare(&o->blocks[at]->entries[o->sizes[at] - 1], score, member) < 0;
+    return compare(&o->blocks[at][o->sizes[at] - 1], score, member) < 0;
 }
 
 struct order *order_new(struct order_entry *entries, size_t count)
 {
     struct order *o = xcalloc(1, sizeof *o);
 
+    o->room = count > 0 ? ORDER_BLOCK_MAX : ROOM_MIN; /* most streams have only a few rows in memory */
     if (count > 1)
         qsort(entries, count, sizeof *entries, by_order);
     for (size_t i = 0; i < count; i += FILL) {
         uint32_t n = count - i < FILL ? (uint32_t)(count - i) : FILL, last = o->block_count;
 
         block_insert(o, last);
-        memcpy(o->blocks[last]->entries, entries + i, n * sizeof *entries);
+        memcpy(o->blocks[last], entries + i, n * sizeof *entries);
         block_resize(o, last, n);
     }
     o->count = count;
@@ -100,7 +101,8 @@ void order_free(struct order *o)
 
 size_t order_bytes(const struct order *o)
 {
-    return sizeof *o + o->block_count * sizeof **o->blocks + o->block_capacity * (sizeof *o->blocks + sizeof *o->sizes + sizeof *o->lasts);
+    return sizeof *o + (size_t)o->block_count * o->room * sizeof **o->blocks +
+           o->block_capacity * (sizeof *o->blocks + sizeof *o->sizes + sizeof *o->lasts);
 }
 
 /* ---- Places ---- */
@@ -128,7 +130,7 @@ struct order_place order_find(const struct order *o, double score, struct slice 
     while (place.at < high) {
         uint32_t middle = place.at + (high - place.at) / 2;
 
-        if (compare(&o->blocks[low]->entries[middle], score, member) < 0)
+        if (compare(&o->blocks[low][middle], score, member) < 0)
             place.at = middle + 1;
         else
             high = middle;
@@ -177,13 +179,13 @@ const struct order_entry *order_next(const struct order *o, struct order_place *
                 return NULL;
             place->at = o->sizes[--place->block];
         }
-        return &o->blocks[place->block]->entries[--place->at];
+        return &o->blocks[place->block][--place->at];
     }
     if (place->block < o->block_count && place->at == o->sizes[place->block])
         *place = (struct order_place){place->block + 1, 0};
     if (place->block == o->block_count)
         return NULL;
-    return &o->blocks[place->block]->entries[place->at++];
+    return &o->blocks[place->block][place->at++];
 }
 
 void order_prefetch(const struct order *o, struct order_place place, bool back)
@@ -207,19 +209,22 @@ struct order_place order_insert(struct order *o, double score, struct element *e
         place.block = o->block_count - 1;
         place.at = o->sizes[place.block];
     }
-    if (o->sizes[place.block] == ORDER_BLOCK_MAX) {
+    if (o->sizes[place.block] == o->room && o->room < ORDER_BLOCK_MAX) {
+        o->room *= 2;
+        o->blocks[0] = xrealloc(o->blocks[0], o->room * sizeof **o->blocks);
+    } else if (o->sizes[place.block] == ORDER_BLOCK_MAX) {
         uint32_t keep = place.at == ORDER_BLOCK_MAX ? FILL : ORDER_BLOCK_MAX / 2; /* growing at the end leaves full blocks */
-        struct order_block *low;
+        struct order_entry *low;
 
         block_insert(o, place.block + 1);
         low = o->blocks[place.block];
-        memcpy(o->blocks[place.block + 1]->entries, low->entries + keep, (ORDER_BLOCK_MAX - keep) * sizeof *low->entries);
+        memcpy(o->blocks[place.block + 1], low + keep, (ORDER_BLOCK_MAX - keep) * sizeof *low);
         block_resize(o, place.block + 1, ORDER_BLOCK_MAX - keep);
         block_resize(o, place.block, keep);
         if (place.at > keep)
             place = (struct order_place){place.block + 1, place.at - keep};
     }
-    entries = o->blocks[place.block]->entries;
+    entries = o->blocks[place.block];
     memmove(entries + place.at + 1, entries + place.at, (o->sizes[place.block] - place.at) * sizeof *entries);
     entries[place.at] = (struct order_entry){score, el};
     block_resize(o, place.block, o->sizes[place.block] + 1);
@@ -233,8 +238,8 @@ static bool join(struct order *o, uint32_t at)
 {
     if (at + 1 >= o->block_count || o->sizes[at] + o->sizes[at + 1] > ORDER_BLOCK_MAX / 2)
         return false;
-    memcpy(o->blocks[at]->entries + o->sizes[at], o->blocks[at + 1]->entries,
-           o->sizes[at + 1] * sizeof *o->blocks[at]->entries);
+    memcpy(o->blocks[at] + o->sizes[at], o->blocks[at + 1],
+           o->sizes[at + 1] * sizeof *o->blocks[at]);
     block_resize(o, at, o->sizes[at] + o->sizes[at + 1]);
     block_remove(o, at + 1);
     return true;
@@ -244,13 +249,13 @@ struct order_place order_remove(struct order *o, double score, const struct elem
 {
     struct order_place place = order_find(o, score, element_name(el));
 
-    check(place.block < o->block_count && o->blocks[place.block]->entries[place.at].element == el);
+    check(place.block < o->block_count && o->blocks[place.block][place.at].element == el);
     return order_remove_at(o, place);
 }
 
 struct order_place order_remove_at(struct order *o, struct order_place place)
 {
-    struct order_entry *entries = o->blocks[place.block]->entries;
+    struct order_entry *entries = o->blocks[place.block];
 
     o->sizes[place.block]--;
     memmove(entries + place.at, entries + place.at + 1, (o->sizes[place.block] - place.at) * sizeof *entries);

@@ -24,15 +24,12 @@ struct order_entry {
 
 enum { ORDER_BLOCK_MAX = 128 };
 
-struct order_block {
-    struct order_entry entries[ORDER_BLOCK_MAX];
-};
-
 struct order {
-    struct order_block **blocks;
+    struct order_entry **blocks;
     uint32_t *sizes; /* of the blocks; none is empty */
     double *lasts;   /* the score of each block's last entry: a search for the block stays in the processor's cache */
     uint32_t block_count, block_capacity;
+    uint32_t room; /* for entries in each block; below ORDER_BLOCK_MAX only while there has never been a second block */
     uint64_t count;
     uint64_t version; /* of the last change */
 };

@@ -198,7 +198,7 @@ void ordered_replace(struct elements *e, const struct element *before, struct el
     if (was && is) {
         place = ordered_find(e, element_name(el));
         check(element_behind(e, place) == before);
-        e->order->blocks[place.block]->entries[place.at].element = el;
+        e->order->blocks[place.block][place.at].element = el;
         el->joined = before->joined;
     } else if (was) {
         take_out(e, before);
