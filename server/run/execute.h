@@ -50,6 +50,7 @@ struct executor {
     unsigned near;     /* as in struct txn_options, for the next commands */
     uint8_t reserved;  /* enum permit: what the owner has reserved for the next commands */
     bool met_disk;     /* most keys that it last read ahead were not in the page cache */
+    unsigned char ahead_pause; /* so many further lists of keys are not read ahead, because most keys of the last one were absent */
     msec_t now_ms;     /* an estimate, which the owner sets at the start of each turn; see execute_now */
     uint64_t clock_ns; /* when the last command ended, if the next follows directly; 0: read the clock */
     msec_t block_ms;   /* after EXECUTE_BLOCKED: for how long; 0: for ever */

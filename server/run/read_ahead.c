@@ -11,6 +11,7 @@ enum {
     NAMED_MAX = 16384,    /* their blocks take 64 MB of the page cache, or more */
     BYTES_MAX = 1 << 20,  /* of what was loaded: more might be evicted before it is used */
     ABSENT_FREE = 2,      /* so many may be absent in any case */
+    ABSENT_PAUSE = 15,    /* lists that are skipped after one whose keys were absent, as in a load of new keys */
     GATHER_KEYS_MAX = 80, /* covers a pipeline. Longer lists only start their reads, so all are under way at once */
     GATHER_ROUNDS = 3,    /* filter, index, data */
 };
@@ -61,33 +62,39 @@ static void add_queue(struct wanted *w, struct executor *x, const struct multi *
 
 /* ---- Loading it ---- */
 
-/* Stops when most are absent: their filters answer without the disk, so the command finds that out faster. */
+/* Reading ahead does not pay then: the filters answer without the disk, and the command would ask them again. */
+static bool are_most_absent(const struct txn_preloaded *done)
+{
+    return done->absent > done->named / 2 + ABSENT_FREE;
+}
+
 static bool pays(const struct txn_preloaded *done)
 {
-    return done->bytes < BYTES_MAX && done->absent <= done->named / 2 + ABSENT_FREE;
+    return done->bytes < BYTES_MAX && !are_most_absent(done);
 }
 
 /* Returns how many look-ups the page cache did not answer. */
-static size_t load_keys(struct txn *t, const struct wanted *w)
+static size_t load_keys(struct executor *x, const struct wanted *w)
 {
     const struct slice *keys = (const struct slice *)w->keys.data;
     struct txn_preloaded done = {0};
 
     for (size_t at = 0; at < w->key_count && pays(&done); at += TXN_PRELOAD_MAX)
-        txn_preload(t, w->db, keys + at, w->key_count - at < TXN_PRELOAD_MAX ? w->key_count - at : TXN_PRELOAD_MAX, &done);
+        txn_preload(x->txn, w->db, keys + at, w->key_count - at < TXN_PRELOAD_MAX ? w->key_count - at : TXN_PRELOAD_MAX, &done);
+    x->ahead_pause = are_most_absent(&done) ? ABSENT_PAUSE : 0;
     return done.cold;
 }
 
 /* Loads the keys and waits for the disk. Pays only if most are not in the page cache. Returns how many blocks were not. */
-static size_t gather_keys(struct txn *t, const struct wanted *w)
+static size_t gather_keys(struct executor *x, const struct wanted *w)
 {
     size_t cold = 0;
 
     store_gather_begin();
-    (void)load_keys(t, w);
+    (void)load_keys(x, w);
     for (int round = 0; round < GATHER_ROUNDS && store_gather_wanted(); round++) {
         cold += store_gather_read();
-        (void)load_keys(t, w);
+        (void)load_keys(x, w);
     }
     store_gather_end();
     return cold;
@@ -122,9 +129,11 @@ void read_ahead(struct executor *x, const struct session *s, const struct invoca
             add_request(&w, x, &requests[i]);
     }
     if (gathers) {
-        (void)load_keys(x->txn, &w);
+        (void)load_keys(x, &w);
+    } else if (x->ahead_pause > 0 && w.key_count <= GATHER_KEYS_MAX) {
+        x->ahead_pause--;
     } else if (w.key_count > 1) { /* a single read has nothing to overlap with */
-        size_t cold = x->met_disk && w.key_count <= GATHER_KEYS_MAX ? gather_keys(x->txn, &w) : load_keys(x->txn, &w);
+        size_t cold = x->met_disk && w.key_count <= GATHER_KEYS_MAX ? gather_keys(x, &w) : load_keys(x, &w);
 
         x->met_disk = cold > w.key_count / 2;
     }
