@@ -17,7 +17,18 @@ const char *malloc_conf = "thp:always,narenas_ratio:1";
 
 extern int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size) __attribute__((weak));
 
-enum { SMALL_GB = 1 }; /* of less than this, rounding to 2 MB in each arena would be a visible part */
+enum { HUGE_MEMORY_MIN = 1 << 30, HUGE_ARENA_MEMORY_MIN = 128 << 20 };
+
+/* Each arena holds two huge pages even while it is idle, which must be a small part of the memory. */
+static bool affords_huge_pages(uint64_t memory)
+{
+    unsigned arenas = 1;
+    size_t size = sizeof arenas;
+
+    if (mallctl != NULL)
+        (void)mallctl("opt.narenas", &arenas, &size, NULL, 0);
+    return memory >= HUGE_MEMORY_MIN && memory / HUGE_ARENA_MEMORY_MIN >= arenas;
+}
 
 /* An old kernel without PR_SET_THP_DISABLE leaves things as the allocator asks for them. */
 void allocator_begin(void)
@@ -29,7 +40,7 @@ void allocator_choose(const struct allocator_wishes *wishes)
 {
     bool background = wishes->background;
 
-    if (wishes->huge_pages && wishes->memory >= (uint64_t)SMALL_GB << 30)
+    if (wishes->huge_pages && affords_huge_pages(wishes->memory))
         (void)prctl(PR_SET_THP_DISABLE, 0, 0, 0, 0);
     if (mallctl != NULL)
         (void)mallctl("background_thread", NULL, NULL, &background, sizeof background);

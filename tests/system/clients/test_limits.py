@@ -342,12 +342,13 @@ def _():
     equal([flags for flags in locked if "wr" in flags], [])
 
 
-@test("memory lies on large pages from 1 GB on, and never with disable-thp yes")
+@test("memory lies on large pages from 1 GB and 128 MB for each core on, and never with disable-thp yes")
 def _():
     if subject_is_redis():
         skip("Redis refuses large pages always")
-    for options, wanted in (({"maxmemory": "1gb"}, "1"), ({"maxmemory": "100mb"}, "0"), ({"maxmemory": "1gb", "disable-thp": "yes"}, "0")):
-        with Server(**options) as server:
+    for cores, memory, off, wanted in ((8, "1gb", "no", "1"), (1, "1000mb", "no", "0"), (8, "1gb", "yes", "0"), (64, "1gb", "no", "0"),
+                                       (64, "8gb", "no", "1")):
+        with Server(env={"MALLOC_CONF": f"narenas:{cores}"}, maxmemory=memory, disable_thp=off) as server:
             with open(f"/proc/{server.pid}/status") as f:
                 told = dict(line.split(":", 1) for line in f)
             if "THP_enabled" not in told:
