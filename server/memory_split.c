@@ -79,7 +79,7 @@ uint64_t memory_split_objects(uint64_t set, const struct memory_use *use)
 {
     uint64_t bytes = set + use->cache_unused / 4 * 3;
 
-    bytes = use->unread < bytes ? bytes - use->unread : 0;
+    bytes = use->unread + use->borrowed < bytes ? bytes - use->unread - use->borrowed : 0;
     if (use->objects_max != 0 && use->objects_max < bytes)
         bytes = use->objects_max;
     return bytes > set / 2 ? bytes : set / 2;

@@ -23,6 +23,7 @@ struct memory_split memory_split_here(uint64_t maxmemory); /* on this machine, i
 
 struct memory_use {
     uint64_t cache_unused; /* of the block cache's share */
+    uint64_t borrowed;     /* by the indexes and filters of the store, beyond that share */
     uint64_t unread;       /* held for clients that do not read their replies */
     uint64_t objects_max;  /* with more objects the process would exceed its ceiling; 0: not known */
 };

@@ -68,9 +68,10 @@ void memory_watch_budget(struct node *n)
 {
     bool is_tight = memory_split_is_tight(node_memory_total(n));
     struct memory_use use = {.cache_unused = is_tight ? 0 : store_cache_unused(node_store(n)),
+                             .borrowed = store_cache_borrowed(node_store(n)),
                              .unread = clients_unread_bytes(node_clients(n))};
     struct set_figures set;
-    uint64_t held;
+    uint64_t held, index_share = node_objects_share(n) / 2;
     int64_t excess;
 
     set_figures(node_set(n), &set);
@@ -78,6 +79,6 @@ void memory_watch_budget(struct node *n)
     excess = memory_excess(n, held);
     if (excess != INT64_MIN)
         use.objects_max = (int64_t)held > excess ? (uint64_t)((int64_t)held - excess) : 1;
-    set_index_limit(node_set(n), node_objects_share(n) / 2);
+    set_index_limit(node_set(n), index_share - (use.borrowed < index_share / 2 ? use.borrowed : index_share / 2));
     set_budget(node_set(n), memory_split_objects(node_objects_share(n), &use));
 }

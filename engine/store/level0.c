@@ -2,14 +2,15 @@
  * level0.c - the files of level 0 are merged when reads have paid for it.
  *
  * Each write of changed objects leaves a file there that may hold any key, and a look-up asks the filters of all of them. RocksDB merges
- * them when there are many: after a load reads would pay for ever. Here they are merged when the filters that were asked in vain since
- * the last time have taken as long as merging takes, so that both together cost at most twice what the best moment would have cost.
+ * them when there are many: after a load reads would pay for ever. Here they are merged when look-ups and seeks have lost as much time in
+ * them since the last merge as merging takes, so that both together cost at most twice what the best moment would have cost.
  */
 #include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 
 enum {
     ASKED_NS = 200,    /* one filter, which is not in the processor's cache */
+    SOUGHT_NS = 10000, /* one block that a seek reads */
     MERGED_NS = 10,    /* one byte */
     COMPRESSED = 3,    /* the assumed compression ratio of level 1 */
     ASKED_MIN = 10000, /* below it nothing is looked at */
@@ -37,13 +38,20 @@ static uint64_t merge_bytes(struct store *s, const struct family *f)
     return bytes;
 }
 
-bool store_merge_pays(struct store *s)
+/* Estimates the time that all reads so far have lost in level 0. A seek has no filter, and reads a block of every file. */
+static uint64_t asked_ns(const struct store *s)
 {
     struct files_rocksdb_counts c;
-    uint64_t bytes = 0;
 
     files_rocksdb_counts(s->options, &c);
-    if (c.filters_in_vain - s->filters_in_vain < ASKED_MIN)
+    return c.filters_in_vain * ASKED_NS + c.seeks * FILES_MIN * SOUGHT_NS;
+}
+
+bool store_merge_pays(struct store *s)
+{
+    uint64_t bytes = 0, lost_ns = asked_ns(s) - s->asked_ns;
+
+    if (lost_ns / ASKED_NS < ASKED_MIN)
         return false;
     pthread_mutex_lock(&s->lock); /* as in store_property */
     for (unsigned uid = 0; uid < atomic_load(&s->families_end); uid++) {
@@ -52,12 +60,11 @@ bool store_merge_pays(struct store *s)
         bytes += f != NULL ? merge_bytes(s, f) : 0;
     }
     pthread_mutex_unlock(&s->lock);
-    return bytes > 0 && (c.filters_in_vain - s->filters_in_vain) * ASKED_NS >= bytes * MERGED_NS;
+    return bytes > 0 && lost_ns >= bytes * MERGED_NS;
 }
 
 enum err store_merge(struct store *s)
 {
-    struct files_rocksdb_counts c;
     enum err e = OK;
 
     for (unsigned uid = 0; uid < atomic_load(&s->families_end) && e == OK; uid++) {
@@ -69,7 +76,6 @@ enum err store_merge(struct store *s)
             e = store_error(files_rocksdb_merge(s->db, f->handle), "merge");
         family_unuse(f);
     }
-    files_rocksdb_counts(s->options, &c);
-    s->filters_in_vain = c.filters_in_vain;
+    s->asked_ns = asked_ns(s);
     return e;
 }

@@ -2,8 +2,10 @@
  * metadata.c - indexes and filters share their memory with the block cache.
  *
  * Whole ones stay in memory as long as their file exists, so they grow with the data. Partitioned ones come and go with the block cache,
- * and cost a read two more look-ups. New files get whole ones until those take most of the share, and partitioned ones from then on.
+ * and cost a read two more look-ups. New files get whole ones until those take most of their limit, and partitioned ones from then on.
  * Each start decides anew, by a sample of the files.
+ *
+ * Every read needs them, so they may borrow a second share, which the caller takes from its own caches. A small store borrows nothing.
  */
 #include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/store_priv.h"
@@ -16,6 +18,7 @@
 #include <sys/stat.h>
 
 enum {
+    BORROWING_SHARE_MIN = 16 << 20,
     SAMPLES = 16,    /* files whose properties a start reads */
     CACHE_LEAST = 4, /* the block cache keeps this part of the share */
 };
@@ -66,6 +69,11 @@ static struct survey survey_of(const char *folder)
     return survey;
 }
 
+static uint64_t limit_of(uint64_t share)
+{
+    return share >= BORROWING_SHARE_MIN ? 2 * share : share;
+}
+
 /* RocksDB opens most files only when they are first read, so at a start it cannot tell what their indexes and filters take. */
 void metadata_init(struct store *s, uint64_t share)
 {
@@ -76,7 +84,7 @@ void metadata_init(struct store *s, uint64_t share)
     s->cache = rocksdb_cache_create_lru(share);
     s->found_partitions = survey.partitions;
     atomic_init(&s->cache_share, share);
-    atomic_init(&s->partitioned, whole_bytes >= (double)share / 2);
+    atomic_init(&s->partitioned, whole_bytes >= (double)limit_of(share) / 2);
 }
 
 bool metadata_partitioned(const void *store)
@@ -91,19 +99,16 @@ bool metadata_needs_cache(const struct store *s)
 
 void metadata_balance(struct store *s)
 {
-    uint64_t share = atomic_load(&s->cache_share), most = share - share / CACHE_LEAST, held = 0;
+    uint64_t share = atomic_load(&s->cache_share), limit = limit_of(share), most = limit - limit / CACHE_LEAST, room, least;
+    uint64_t held = store_property(s, "rocksdb.estimate-table-readers-mem");
 
-    if (!metadata_partitioned(s)) {
-        /* Files that were partitioned before a restart hold little: their rows tell what whole filters would take. */
-        uint64_t filters = store_property(s, "rocksdb.estimate-num-keys") * BLOOM_BITS_PER_KEY / 8;
-
-        held = store_property(s, "rocksdb.estimate-table-readers-mem");
-        if (held > most || filters > most) {
-            atomic_store(&s->partitioned, true);
-            held = 0;
-        }
-    }
-    rocksdb_cache_set_capacity(s->cache, share - held);
+    /* Files that were partitioned before a restart hold little: their rows tell what whole filters would take. */
+    if (held > most || store_property(s, "rocksdb.estimate-num-keys") * BLOOM_BITS_PER_KEY / 8 > most)
+        atomic_store(&s->partitioned, true);
+    room = metadata_partitioned(s) ? limit : share;
+    least = metadata_partitioned(s) ? share / 2 : share / CACHE_LEAST;
+    atomic_store(&s->metadata_bytes, held);
+    rocksdb_cache_set_capacity(s->cache, room > held + least ? room - held : least);
 }
 
 void store_cache_resize(struct store *s, uint64_t block_cache_bytes)
@@ -112,9 +117,21 @@ void store_cache_resize(struct store *s, uint64_t block_cache_bytes)
     metadata_balance(s);
 }
 
+static uint64_t used_bytes(struct store *s)
+{
+    return atomic_load(&s->metadata_bytes) + rocksdb_cache_get_usage(s->cache);
+}
+
 uint64_t store_cache_unused(struct store *s)
 {
-    uint64_t capacity = rocksdb_cache_get_capacity(s->cache), used = rocksdb_cache_get_usage(s->cache);
+    uint64_t share = atomic_load(&s->cache_share), used = used_bytes(s);
 
-    return capacity > used ? capacity - used : 0;
+    return share > used ? share - used : 0;
+}
+
+uint64_t store_cache_borrowed(struct store *s)
+{
+    uint64_t share = atomic_load(&s->cache_share), used = used_bytes(s);
+
+    return used > share ? used - share : 0;
 }

@@ -42,6 +42,7 @@ void store_close(struct store *s);
 void store_cache_resize(struct store *s, uint64_t block_cache_bytes);
 void store_cache_clear(struct store *s);      /* drops the cached blocks that are not in use */
 uint64_t store_cache_unused(struct store *s); /* bytes of that share that hold no block, index or filter now */
+uint64_t store_cache_borrowed(struct store *s); /* what indexes and filters take beyond block_cache_bytes */
 
 /* ---- Families ---- */
 

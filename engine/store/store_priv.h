@@ -56,6 +56,7 @@ struct store {
     atomic_bool partitioned;       /* the indexes and filters of new files: metadata.c */
     bool found_partitions;         /* in files that were there at the start */
     atomic_uint_fast64_t cache_share; /* bytes for them and the block cache together */
+    _Atomic uint64_t metadata_bytes; /* of the indexes and filters outside the cache, at the last metadata_balance */
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
     rocksdb_envoptions_t *env_options;
@@ -68,7 +69,7 @@ struct store {
     struct dense dense[DENSE_MAX];
     size_t dense_count;
     atomic_uint format;
-    uint64_t filters_in_vain; /* level0.c: when files were merged last; one thread's */
+    uint64_t asked_ns; /* level0.c: the cost of all reads when files were merged last; one thread's */
     struct damage damage;
     struct {
         atomic_bool possible;    /* a family has been dropped since the last look */

@@ -260,6 +260,7 @@ extern "C" void files_rocksdb_counts(const rocksdb_options_t *options, struct fi
     out->cache_misses = s.getTickerCount(rocksdb::BLOCK_CACHE_MISS);
     out->flushed_bytes = s.getTickerCount(rocksdb::FLUSH_WRITE_BYTES);
     out->compaction_read_bytes = s.getTickerCount(rocksdb::COMPACT_READ_BYTES);
+    out->seeks = s.getTickerCount(rocksdb::NUMBER_DB_SEEK);
     out->filters_in_vain = s.getTickerCount(rocksdb::BLOOM_FILTER_USEFUL);
     out->compaction_written_bytes = s.getTickerCount(rocksdb::COMPACT_WRITE_BYTES);
 }

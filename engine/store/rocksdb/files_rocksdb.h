@@ -80,6 +80,7 @@ void files_rocksdb_count(rocksdb_options_t *options);
 struct files_rocksdb_counts {
     uint64_t cache_hits, cache_misses, flushed_bytes, compaction_read_bytes, compaction_written_bytes;
     uint64_t filters_in_vain; /* files that a look-up did not have to read because of their filter */
+    uint64_t seeks;
 };
 void files_rocksdb_counts(const rocksdb_options_t *options, struct files_rocksdb_counts *out);
 

@@ -89,11 +89,25 @@ START_TEST(store__merges_the_files_of_level_0_when_reads_have_paid_for_it)
 }
 END_TEST
 
+START_TEST(store__merges_the_files_of_level_0_when_walks_have_paid_for_it)
+{
+    for (int walks = 0; !store_merge_pays(store); walks++) {
+        struct cursor *c;
+
+        ck_assert_int_lt(walks, ROUNDS_MAX);
+        ck_assert_int_eq(cursor_open_prefix(store, store_family(store, 1), STORE_DISK, SLICE_LITERAL("100"), &c), OK);
+        cursor_first(c);
+        cursor_close(c);
+    }
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
 
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_add_test(tests, store__merges_the_files_of_level_0_when_reads_have_paid_for_it);
+    tcase_add_test(tests, store__merges_the_files_of_level_0_when_walks_have_paid_for_it);
     return suite_run("level0", tests);
 }
