@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clamp.h"
 #include "base/clock.h"
 #include "base/thread.h"
 #include "engine/set/copy/range.h"
@@ -24,7 +25,7 @@
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 
-enum { PIECE_BYTES = 2 << 20 };
+enum { PIECE_BYTES_MIN = 2 << 20, PIECE_BYTES_MAX = 16 << 20, PIECES_IN_MEMORY = 128, PIECES_RECEIVED = 8 };
 
 struct lander {
     struct move *v;
@@ -32,6 +33,7 @@ struct lander {
     pthread_cond_t wake;
 
     struct buf last;      /* session: the row that came last */
+    uint64_t received;    /* session: the bytes of all frames */
 
     /* Under lock */
     struct landing *full;  /* lands now, or will; NULL: idle */
@@ -207,6 +209,14 @@ static enum err take(struct move *v, struct slice row, struct slice record)
     return arrive_put_down(v->landing, &key);
 }
 
+/* Each piece costs four syncs, so the pieces of a long move grow. The first ones are small, so that both threads soon have work. */
+static uint64_t piece_bytes(const struct move *v)
+{
+    uint64_t most = clamp_u64(node_memory_total(v->moves->node) / PIECES_IN_MEMORY, PIECE_BYTES_MIN, PIECE_BYTES_MAX);
+
+    return clamp_u64(v->lander->received / PIECES_RECEIVED, PIECE_BYTES_MIN, most);
+}
+
 enum err arrive_rows(struct move *v, struct slice frame)
 {
     struct slice row, record;
@@ -222,5 +232,6 @@ enum err arrive_rows(struct move *v, struct slice frame)
         TRY(take(v, row, record));
     if (e != ERR_NOT_FOUND)
         return e;
-    return landing_bytes(v->landing) >= PIECE_BYTES ? hand_over(v) : OK;
+    v->lander->received += frame.size;
+    return landing_bytes(v->landing) >= piece_bytes(v) ? hand_over(v) : OK;
 }
