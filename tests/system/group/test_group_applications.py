@@ -6,6 +6,7 @@ Each application runs twice: with Sentinel, and through HAProxy. It counts upwar
   NAME.found    What that queue holds when the file `stop` appears. Nothing that was stored may be missing.
   NAME.sent     The server acknowledged a job for the worker.
   NAME.done     The worker ran that job. A library without workers read its value back instead.
+  rq.kept       The server still has the record of that job. rq writes it in one transaction with the entry in the queue.
 
 The two queues tell a job that the server lost from one that a worker had removed when its connection broke.
 CAIRN_FAILOVERS=N runs that many failovers, in which the master is killed, frozen and replaced by plan in turn.
@@ -100,15 +101,14 @@ class Applications:
             waiting[:] = [name for name in waiting if not condition(name)]
             return not waiting
         try:
-            wait_until(all_are_through, 120, what, 0.2)
+            wait_until(all_are_through, 280, what, 0.2)     # Celery needs minutes to leave a frozen master.
         except AssertionError as failure:
             logs = [f"{program.log}:\n{program.log.read_text()[-600:]}" for program in self.programs]
             raise AssertionError("\n".join([f"{failure}; waiting for {waiting}", *logs])) from None
 
-    def wait_for_new_work(self, excused: str = "") -> None:
+    def wait_for_new_work(self) -> None:
         last = {name: max(self.numbers(name, "stored"), default=0) for name in self.names}
-        self.wait_for_each("new jobs are done",
-                           lambda name: name == excused or max(self.numbers(name, "done"), default=0) > last[name] + 2)
+        self.wait_for_each("new jobs are done", lambda name: max(self.numbers(name, "done"), default=0) > last[name] + 2)
 
     def check_nothing_is_lost(self) -> None:
         for way in WAYS:
@@ -119,6 +119,8 @@ class Applications:
             stored, missed = self.numbers(name, "stored"), self.numbers(name, "sent") - self.numbers(name, "done")
             equal(stored - self.numbers(name, "found"), set(), f"jobs of {name} that the server lost")
             true(len(missed) <= FAILOVERS * APPLICATIONS[name.split("/")[1]], f"{name} has not done the jobs {sorted(missed)}")
+            if name.endswith("/rq"):
+                equal(missed - self.numbers(name, "kept"), set(), f"jobs of {name} that were not done because the server lost them")
             if FAILOVERS > 1:
                 print(f"      {name}: {len(stored)} stored and found, {len(missed)} missed by the worker")
 
@@ -151,12 +153,12 @@ def answers(host: str, port: int) -> bool:
 
 
 def fail_over(group: Group, applications: Applications, how: str) -> None:
-    """The applications must work again before the old master returns. The page explains the exception for Celery."""
+    """The applications must work again before the old master returns."""
     old, began = group.wait_healthy(), time.monotonic()
     faults: dict[str, Callable[[], object]] = {"killed": old.kill, "frozen": old.pause, "planned": group.fail_over}
     faults[how]()
     group.master(group.others(old))
-    applications.wait_for_new_work(excused="sentinel/celery" if how == "frozen" else "")
+    applications.wait_for_new_work()
     print(f"      {how}: the applications had done new jobs after {time.monotonic() - began:.1f} s", flush=True)
     if how == "frozen":
         old.resume()

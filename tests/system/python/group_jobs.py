@@ -65,15 +65,20 @@ def rq_worker() -> None:
 def rq_client() -> None:
     from rq import Queue
     live, stored = Queue(WAY, connection=connection), Queue(f"{WAY}-stored", connection=connection)
+    sent: dict[int, Any] = {}
 
     def send(number: int) -> None:
         while live.count > 2:                   # The worker forks for each job, and would fall ever further behind on a busy machine.
             time.sleep(0.2)
-        live.enqueue("__main__.report", "rq", "done", number)
+        sent[number] = live.enqueue("__main__.report", "rq", "done", number)
+
+    def find() -> list[int]:
+        report("rq", "kept", *(number for number, job in sent.items() if job.get_status()))
+        return [job.args[2] for job in stored.jobs]
     produce("rq",
             store=lambda number: stored.enqueue("__main__.report", "rq", "done", number),
             send=send,
-            find=lambda: [job.args[2] for job in stored.jobs])
+            find=find)
 
 
 def django_client() -> None:
