@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "base/num.h"
+#include "base/text.h"
 #include "cluster/report.h"
 #include "cluster/routing.h"
 #include "server/client/peer.h"
@@ -15,7 +16,6 @@
 #include "server/http/answer.h"
 #include "server/http/fields.h"
 #include "server/http/relay.h"
-#include "server/http/text.h"
 #include "server/node/node.h"
 #include "server/stat/info.h"
 

@@ -5,11 +5,11 @@
 
 #include "base/alloc.h"
 #include "base/num.h"
+#include "base/text.h"
 #include "cluster/report.h"
 #include "server/cluster/cluster_service.h"
 #include "server/http/answer.h"
 #include "server/http/metric.h"
-#include "server/http/text.h"
 #include "server/node/health.h"
 #include "server/node/node.h"
 #include "server/run/registry.h"

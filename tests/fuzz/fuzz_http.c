@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "server/http/fields.h"
-#include "server/http/text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

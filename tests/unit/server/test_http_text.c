@@ -1,8 +1,8 @@
 /*
  * test_http_text.c - what others wrote, inside labels and JSON; INFO as fields.
  */
+#include "base/text.h"
 #include "server/http/fields.h"
-#include "server/http/text.h"
 #include "tests/unit/suite.h"
 
 #include <check.h>

@@ -1,7 +1,7 @@
 /*
  * text.c - see text.h.
  */
-#include "server/http/text.h"
+#include "base/text.h"
 
 /* The size of the character at the beginning, 1 to 4 bytes; 0: it is not UTF-8. */
 static size_t character(struct slice s)

@@ -3,8 +3,8 @@
  *
  * Both formats are UTF-8: bytes that are not come out as U+FFFD, and nothing in a text can end it.
  */
-#ifndef CAIRN_SERVER_HTTP_TEXT_H
-#define CAIRN_SERVER_HTTP_TEXT_H
+#ifndef CAIRN_BASE_TEXT_H
+#define CAIRN_BASE_TEXT_H
 
 #include "base/buf.h"
 
