@@ -142,6 +142,23 @@ struct probe_result probe_run(struct probe *p)
     return result;
 }
 
+struct probe_space probe_space(const char *data_dir)
+{
+    struct probe_space space = {0};
+
+    for (size_t disk = 0; disk < DISKS; disk++) {
+        char dir[VFS_PATH_MAX];
+        struct statvfs about;
+
+        vfs_path(dir, data_dir, disk == DISK_LOG ? "log" : "store");
+        progress_begin(disk == DISK_LOG ? PROGRESS_LOG_METADATA : PROGRESS_STORE_METADATA, 0);
+        if (statvfs(dir, &about) == 0 && (space.total_bytes == 0 || (uint64_t)about.f_bavail * about.f_frsize < space.free_bytes))
+            space = (struct probe_space){(uint64_t)about.f_bavail * about.f_frsize, (uint64_t)about.f_blocks * about.f_frsize};
+        progress_end();
+    }
+    return space;
+}
+
 struct probe *probe_new(const char *data_dir)
 {
     struct probe *p = xcalloc(1, sizeof *p);

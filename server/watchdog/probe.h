@@ -25,4 +25,11 @@ void probe_free(struct probe *p);
 /* Waits for the disk as long as that takes. Its operations are marked (base/progress.h), so a hang is seen like any other. */
 struct probe_result probe_run(struct probe *p);
 
+struct probe_space {
+    uint64_t free_bytes, total_bytes; /* both are 0 if they are not known */
+};
+
+/* Measures the fuller of the disks without writing to them. It may hang like probe_run. */
+struct probe_space probe_space(const char *data_dir);
+
 #endif

@@ -46,6 +46,7 @@ struct watchdog {
     /* Under lock, which is a leaf */
     pthread_mutex_t lock;
     struct probe_result probe;
+    struct probe_space space;
 
     /* Any thread */
     atomic_bool is_crashing;
@@ -65,6 +66,15 @@ static msec_t patience_of(const struct watchdog *w)
 
 /* ---- Probing ---- */
 
+static void measure_space(struct watchdog *w)
+{
+    const struct probe_space space = probe_space(node_dir(w->node));
+
+    pthread_mutex_lock(&w->lock);
+    w->space = space;
+    pthread_mutex_unlock(&w->lock);
+}
+
 static void run_prober(void *context)
 {
     struct watchdog *w = context;
@@ -73,8 +83,12 @@ static void run_prober(void *context)
     msec_t first_ms = 0;
 
     while (background_wait(&w->prober, BACKGROUND_FOREVER)) {
-        const struct probe_result result = probe_run(probe);
+        struct probe_result result;
 
+        measure_space(w);
+        if (patience_of(w) == 0)
+            continue;
+        result = probe_run(probe);
         pthread_mutex_lock(&w->lock);
         w->probe = result;
         pthread_mutex_unlock(&w->lock);
@@ -105,8 +119,9 @@ static void schedule_probe(struct watchdog *w, const struct stall_sample *sample
     const bool is_urgent = atomic_load(&w->state->proof_wanted) || sample->probe.failed != 0;
     const msec_t period_ms = is_urgent ? TICK_MS : sample->patience_ms / PROBES_PER_PATIENCE;
     const msec_t age_ms = sample->now_ms - w->probe_asked_ms;
+    const bool is_due = age_ms >= PROBE_PERIOD_MAX_MS || (sample->patience_ms != 0 && age_ms >= period_ms);
 
-    if (sample->patience_ms == 0 || node_loading(w->node, NULL) || (age_ms < period_ms && age_ms < PROBE_PERIOD_MAX_MS))
+    if (!is_due || node_loading(w->node, NULL))
         return;
     w->probe_asked_ms = sample->now_ms;
     background_wake(&w->prober);
@@ -202,6 +217,20 @@ static void info_number(struct buf *out, const char *name, int64_t value)
     buf_append_format(out, "%s:%lld\r\n", name, (long long)value);
 }
 
+static void info_space(struct watchdog *w, struct buf *out)
+{
+    struct probe_space space;
+
+    pthread_mutex_lock(&w->lock);
+    space = w->space;
+    pthread_mutex_unlock(&w->lock);
+    if (space.total_bytes == 0)
+        return;
+    info_number(out, "disk_free_bytes", (int64_t)space.free_bytes);
+    info_number(out, "disk_total_bytes", (int64_t)space.total_bytes);
+    info_number(out, "disk_free_min_bytes", setting(w, "disk-free-min"));
+}
+
 static void info_section(void *context, struct buf *out)
 {
     struct watchdog *w = context;
@@ -219,6 +248,7 @@ static void info_section(void *context, struct buf *out)
     info_number(out, "health_fenced", clients_are_fenced(node_clients(w->node)));
     info_number(out, "health_takeovers", (int64_t)atomic_load(&w->state->takeovers));
     info_number(out, "health_hold_down_ms", atomic_load(&w->state->hold_down_ms));
+    info_space(w, out);
 }
 
 /* ---- Life ---- */
@@ -235,6 +265,7 @@ struct watchdog *watchdog_new(struct node *n, int lock_fd)
     pthread_mutex_init(&w->lock, NULL);
     atomic_init(&w->is_crashing, !node_has_bus(n) && patience_of(w) != 0 && crash_count_begin(lock_fd) >= CRASH_LOOP_RUNS);
     publish(w, patience_of(w));
+    measure_space(w);
     watch_section_add(node_watch(n), "health", info_section, w);
     check(background_start(&w->prober, "disk-probe", run_prober, w) == OK);
     check(background_start(&w->judge, "watchdog", run_judge, w) == OK);
