@@ -123,9 +123,9 @@ const struct metric metrics_own[] = {
     G("archive_lag_bytes", "archive_lag_bytes", 1, "Amount of log that has not been archived yet."),
     C("archive_gaps", "archive_gaps", 1, "Gaps in the log archive."),
     G("backup_saved_timestamp_seconds", "backup_saved_time", 1,
-      "Unix time of the newest backup, or 0 if none was reported since the server started."),
+      "Unix time of the newest backup, or 0 if none was reported."),
     G("backup_verified_timestamp_seconds", "backup_verified_time", 1,
-      "Unix time of the newest verified backup, or 0 if none was reported since the server started."),
+      "Unix time of the newest verified backup, or 0 if none was reported."),
     /* Damaged files, the scrub */
     G("damaged", "damaged", 1, "1 while a file of the database or of the log is known to be damaged."),
     G("damaged_store_files", "damaged_store_files", 1, "Files of the database that are damaged now."),

@@ -11,6 +11,7 @@ room(server_replication
         state/copy_rules.c
         state/repl_copy_state.c
         state/repl_dialect.c
+        state/repl_backup_times.c
         state/repl_ledger.c
         state/repl_slot_marks.c
         state/repl_state.c

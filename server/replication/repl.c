@@ -14,6 +14,7 @@
 #include "engine/set/copy/stage.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_users.h"
 #include "server/replication/state/repl_verify.h"
@@ -211,6 +212,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     repl_dialect_open(r);
     repl_verify_open(r);
     repl_ledger_open(r);
+    repl_backup_times_open(r);
     repl_users_open(r);
     repl_copy_open(r);
     repl_marks_open(r);
@@ -265,6 +267,7 @@ void repl_close(struct repl *r)
     repl_sync_close(r);
     repl_verify_close(r);
     repl_ledger_close(r);
+    repl_backup_times_close(r);
     repl_marks_close(r);
     repl_copy_close(r);
     pthread_mutex_destroy(&r->role.lock);

@@ -15,6 +15,7 @@
 #include "persistence/restored.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
+#include "server/replication/state/repl_backup_times.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -100,6 +101,7 @@ static enum err history_begin(struct node *n, void (*mark)(char *replid))
 
 enum err origin_reset(struct node *n)
 {
+    repl_backup_times_clear(node_replication(n));
     return history_begin(n, restored_mark_reset);
 }
 

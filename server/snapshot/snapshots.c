@@ -20,6 +20,7 @@
 #include "server/node/group_view.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
+#include "server/replication/state/repl_backup_times.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
 #include "server/snapshot/slot_record.h"
@@ -51,7 +52,6 @@ struct snapshots {
     char dir[VFS_PATH_MAX];
     atomic_uint count;
     atomic_uint number; /* of the next folder */
-    _Atomic msec_t saved_ms, verified_ms; /* unix time of the newest backup that is said to be there, and to be whole; 0: nobody said */
     struct background remover; /* started under lock */
     pthread_mutex_t lock;
     struct snapshot *over; /* under lock */
@@ -302,7 +302,8 @@ enum err snapshot_report(struct snapshots *all, struct call *c)
         return reply_syntax(c);
     if (!num_parse_i64(c->argv[3], &ms) || ms < 0)
         return ERR_NOT_INTEGER;
-    atomic_store(verified ? &all->verified_ms : &all->saved_ms, ms);
+    if (repl_backup_times_set(node_replication(all->node), verified ? BACKUP_VERIFIED : BACKUP_SAVED, ms) != OK)
+        return reply_error(c, "ERR cannot save the time of the backup: %s", err_text());
     log_event(LOG_NOTICE, "%s taken_ms=%" PRId64, verified ? "backup_verified" : "backup_saved", ms);
     return reply_ok(c);
 }
@@ -310,9 +311,11 @@ enum err snapshot_report(struct snapshots *all, struct call *c)
 static void section(void *context, struct buf *out)
 {
     struct snapshots *all = context;
+    const struct repl *r = node_replication(all->node);
 
     buf_append_format(out, "backups_running:%u\r\nbackup_saved_time:%lld\r\nbackup_verified_time:%lld\r\n", atomic_load(&all->count),
-                      (long long)atomic_load(&all->saved_ms) / 1000, (long long)atomic_load(&all->verified_ms) / 1000);
+                      (long long)repl_backup_times_get(r, BACKUP_SAVED) / 1000,
+                      (long long)repl_backup_times_get(r, BACKUP_VERIFIED) / 1000);
 }
 
 /* ---- Life ---- */

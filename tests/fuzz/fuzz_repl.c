@@ -50,6 +50,14 @@ static void words(struct slice text)
         check(count >= 6 && tail.from <= INT64_MAX);
 }
 
+static void backups(struct slice text)
+{
+    msec_t unix_ms[BACKUP_TIMES];
+
+    if (repl_text_backups(text, unix_ms))
+        check(unix_ms[BACKUP_SAVED] >= 0 && unix_ms[BACKUP_VERIFIED] >= 0);
+}
+
 static void sync_answer(struct slice text)
 {
     struct sync_record record;
@@ -113,6 +121,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 4:
         sync_answer(text);
+    backups(text);
         break;
     case 5:
         syncset_file(text);

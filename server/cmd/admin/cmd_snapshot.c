@@ -100,7 +100,7 @@ static const struct command_binding rows[] = {
     {"snapshot|load", bulk_load, SLOW},
     {"snapshot|pause", pause_writes, QUICK},
     {"snapshot|read", read_file, SLOW},
-    {"snapshot|report", report, QUICK},
+    {"snapshot|report", report, SLOW | COMMAND_ALONE},
     {"snapshot|slots", bulk_slots, SLOW},
 };
 

@@ -16,6 +16,7 @@
 #include "persistence/wal_reader.h"
 #include "server/client/clients.h"
 #include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_backup_times.h"
 #include "server/replication/sync/repl_sync_hooks.h"
 
 enum { REPLICAS_MAX = 1024, PRESSED_MS = 2, IDLE_MS = 100, KEEPALIVE_MS = 1000, HEARD_MS = 2500 };
@@ -311,6 +312,8 @@ void repl_feed_tick(struct repl *r, msec_t now_ms)
         r->master->pinged_ms = ping || period_ms < KEEPALIVE_MS ? now_ms : now_ms - period_ms + KEEPALIVE_MS; /* or: in a second */
     }
     pthread_mutex_unlock(&r->list.lock);
-    if (ping)
-        repl_mark(r, SLICE_LITERAL("*1\r\n$4\r\nPING\r\n"));
+    if (!ping)
+        return;
+    repl_backup_times_repeat(r); /* for replicas of replicas, and after a pause of the writes */
+    repl_mark(r, SLICE_LITERAL("*1\r\n$4\r\nPING\r\n"));
 }

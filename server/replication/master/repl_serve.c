@@ -17,6 +17,7 @@
 #include "server/acl/acl_group.h"
 #include "server/client/clients.h"
 #include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_copy_state.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_tail_sum.h"
@@ -98,6 +99,7 @@ static enum err acknowledge(struct repl *r, struct call *c, const struct repl_ac
         TRY(repl_copy_shared(r, c->executor->may_wait || c->session->in_exec)); /* EXEC may have written, and cannot run again */
         if (p->sync.term != 0)
             TRY(acl_group_repeat(node_acl(r->node), c->executor->may_wait || c->session->in_exec, &p->counts_from));
+        repl_backup_times_repeat(r);
         repl_ledger_repeat(r);
     }
     p->has_acked = true;

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/words.h"
+#include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_state.h"
 #include "server/replication/state/repl_users.h"
@@ -92,6 +93,7 @@ void repl_note_ping(struct repl *r, struct slice message)
 {
     repl_verify_note_ping(r, message);
     repl_ledger_note_ping(r, message);
+    repl_backup_times_note_ping(r, message);
     repl_users_note_ping(r, message);
     for (int i = 0; i < REPL_MARKS; i++) {
         const size_t size = strlen(prefixes[i]);

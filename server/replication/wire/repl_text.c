@@ -202,3 +202,16 @@ uint64_t repl_text_keys(struct slice info)
     }
     return sum;
 }
+
+bool repl_text_backups(struct slice text, msec_t out[BACKUP_TIMES])
+{
+    const uint8_t *space = slice_skip(&text, REPL_BACKUPS) ? memchr(text.data, ' ', text.size) : NULL;
+    const size_t size = space != NULL ? (size_t)(space - text.data) : 0;
+    uint64_t saved, verified;
+
+    if (size == 0 || !offset_take(slice_of(text.data, size), &saved) || !offset_take(behind(text, size + 1), &verified))
+        return false;
+    out[BACKUP_SAVED] = (msec_t)saved;
+    out[BACKUP_VERIFIED] = (msec_t)verified;
+    return true;
+}

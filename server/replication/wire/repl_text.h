@@ -80,4 +80,11 @@ struct repl_tail {
 /* "CAIRN-TAIL <from> <sum>" among the words behind PSYNC's id and offset. False: there is none. */
 bool repl_text_tail(const struct slice *argv, size_t argc, struct repl_tail *out);
 
+#define REPL_BACKUPS "cairn-backups "
+
+enum backup_time { BACKUP_SAVED, BACKUP_VERIFIED, BACKUP_TIMES };
+
+/* Reads "cairn-backups <saved> <verified>", which has two Unix times. Returns false for any other text. */
+bool repl_text_backups(struct slice text, msec_t out[BACKUP_TIMES]);
+
 #endif
