@@ -299,7 +299,7 @@ static void scrape_info(struct scrape *s)
     struct cluster_service *cluster = node_cluster(s->node);
     struct buf text = {0};
 
-    info_text(s->node, NULL, 0, &text);
+    info_text(s->node, (struct slice[]){SLICE_LITERAL("default"), SLICE_LITERAL("tls")}, 2, &text);
     if (cluster != NULL)
         cluster_service_read(cluster, report, &text);
     else if (node_is_cluster(s->node))

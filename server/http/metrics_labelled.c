@@ -50,6 +50,29 @@ static void sync_state(struct scrape *s)
     }
 }
 
+static void certificate_lifetimes(struct scrape *s)
+{
+    static const struct {
+        const char *label, *serial, *seconds;
+    } certificates[] = {
+        {"server", "tls_server_cert_serial", "tls_server_cert_expires_in_seconds"},
+        {"client", "tls_client_cert_serial", "tls_client_cert_expires_in_seconds"},
+        {"ca", "tls_ca_cert_serial", "tls_ca_cert_expires_in_seconds"},
+    };
+
+    for (size_t i = 0; i < sizeof certificates / sizeof certificates[0]; i++) {
+        struct slice serial, text;
+        double seconds;
+
+        if (!fields_find(&s->info, certificates[i].serial, &serial) || slice_is(serial, "none") ||
+            !fields_find(&s->info, certificates[i].seconds, &text) || !field_number(text, &seconds))
+            continue;
+        sample_begin(s, "");
+        sample_label(s, "certificate", slice_str(certificates[i].label));
+        sample_end(s, seconds);
+    }
+}
+
 /* The disk that the data are on. */
 static void disk_size(struct scrape *s, bool free_only)
 {
@@ -362,6 +385,7 @@ static void level_bytes(struct scrape *s)
 const struct metric metrics_labelled[] = {
     W("node_info", METRIC_GAUGE, node_info, "Always 1. The labels describe the node."),
     W("sync_state", METRIC_GAUGE, sync_state, "1 for the current state of synchronous replication, and 0 for the other states."),
+    W("certificate_expires_in_seconds", METRIC_GAUGE, certificate_lifetimes, "Time until a loaded TLS certificate expires, or 0 after it."),
     W("disk_free_bytes", METRIC_GAUGE, disk_free, "Free space on the disk of the data directory."),
     W("disk_bytes", METRIC_GAUGE, disk_whole, "Size of the disk of the data directory."),
     W("command_duration_seconds", METRIC_HISTOGRAM, command_duration, "Execution time of commands."),

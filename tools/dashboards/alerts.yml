@@ -128,7 +128,7 @@ groups:
           summary: "A master came back without its data; {{ $labels.instance }} waits for a decision"
           runbook: docs/monitoring.md#cairnmasterlostdata
 
-      # Fires only if a backup has ever been verified. A node forgets that when it restarts, so the rule looks back 14 days.
+      # Fires only if a backup has ever been verified. Versions up to 0.7 forget that at a restart, so the rule looks back 14 days.
       - alert: CairnBackupOld
         expr: time() - max by (cluster) (max_over_time(cairn_backup_verified_timestamp_seconds[14d]) > 0) > 2 * 86400
         for: 5m
@@ -136,6 +136,27 @@ groups:
         annotations:
           summary: "The last backup of {{ $labels.cluster }} that is known to be whole is {{ $value | humanizeDuration }} old"
           runbook: docs/monitoring.md#cairnbackupold
+
+      # Covers the clusters that CairnBackupOld does not. A new cluster has a day for its first backup.
+      - alert: CairnBackupMissing
+        expr: >-
+          time() - max by (cluster) (max_over_time(cairn_backup_saved_timestamp_seconds[2d])) > 2 * 86400
+          and on (cluster) cairn_backup_saved_timestamp_seconds
+          and on (cluster) last_over_time(cairn_backup_saved_timestamp_seconds[1d] offset 1d)
+          unless on (cluster) max_over_time(cairn_backup_verified_timestamp_seconds[14d]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }} has never been backed up, or not within two days"
+          runbook: docs/monitoring.md#cairnbackupmissing
+
+      - alert: CairnCertificateExpires
+        expr: cairn_certificate_expires_in_seconds < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left"
+          runbook: docs/monitoring.md#cairncertificateexpires
 
       - alert: CairnArchiveLate
         expr: cairn_archive_lag_seconds > 900

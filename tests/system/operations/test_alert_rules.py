@@ -13,16 +13,16 @@ def labelled(name: str) -> str:
     return name if "instance=" in name else (name.replace("}", ",") if "{" in name else name + "{") + 'cluster="main",instance="node"}'
 
 
-def expect(alert: str, series: dict[str, str], firing: dict[int, bool]) -> None:
-    """`series` has one node's values in promtool's notation, one for each minute. `firing` says whether the alert fires at some minutes."""
+def expect(alert: str, series: dict[str, str], firing: dict[int, bool], step: str = "m") -> None:
+    """`series` has one node's values in promtool's notation, one for each step. `firing` says whether the alert fires at some steps."""
     needs_prometheus()
     inputs = [{"series": labelled(name), "values": values} for name, values in series.items()]
-    checks = [{"expr": f'count(ALERTS{{alertname="{alert}",alertstate="firing"}}) or vector(0)', "eval_time": f"{minute}m",
-               "exp_samples": [{"labels": "{}", "value": int(fires)}]} for minute, fires in firing.items()]
+    checks = [{"expr": f'count(ALERTS{{alertname="{alert}",alertstate="firing"}}) or vector(0)', "eval_time": f"{at}{step}",
+               "exp_samples": [{"labels": "{}", "value": int(fires)}]} for at, fires in firing.items()]
     path = os.path.join(temporary_folder(), "test.yml")
     with open(path, "w") as f:
-        json.dump({"rule_files": [os.path.join(FOLDER, "alerts.yml")], "evaluation_interval": "1m",
-                   "tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": checks}]}, f)
+        json.dump({"rule_files": [os.path.join(FOLDER, "alerts.yml")], "evaluation_interval": "1" + step,
+                   "tests": [{"interval": "1" + step, "input_series": inputs, "promql_expr_test": checks}]}, f)
     done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True, timeout=120)
     equal(done.returncode, 0, done.stdout + done.stderr)
 
@@ -75,3 +75,18 @@ def _() -> None:
     expect("CairnGroupIncomplete", series, {5: False, 13: False, 20: True, 40: False})
     expect("CairnGroupSettingsDiffer", {"cairn_group_differing_settings": "0x10 1x20 0x10"}, {15: False, 29: True, 35: False})
     expect("CairnGroupFailover", {"cairn_group_failovers_total": "0x20 1x30"}, {19: False, 23: True, 45: False})
+
+
+@test("the alert about missing backups gives a new cluster a day, and fires again when unverified backups stop")
+def _() -> None:
+    saved, verified = "cairn_backup_saved_timestamp_seconds", "cairn_backup_verified_timestamp_seconds"
+    series = {saved: f"_x50 0x29 {80 * 3600}x60", saved + '{cluster="main",instance="new"}': "_x50 0x90", verified: "_x50 0x90"}
+    expect("CairnBackupMissing", series, {70: False, 77: True, 82: False, 125: False, 132: True, 145: False}, step="h")
+    for alert, fires in (("CairnBackupMissing", False), ("CairnBackupOld", True)):
+        expect(alert, {saved: "1x60", verified: "1x60"}, {55: fires}, step="h")
+
+
+@test("the alert about a certificate fires two weeks before it expires, and lasts until it is replaced")
+def _() -> None:
+    series = {'cairn_certificate_expires_in_seconds{certificate="ca"}': f"{20 * 86400}-86400x20 0x3 {90 * 86400}x3"}
+    expect("CairnCertificateExpires", series, {5: False, 8: True, 23: True, 26: False}, step="d")
