@@ -75,3 +75,4 @@ room(cluster
         routing.c
     USES base)
 add_subdirectory(admin)
+add_subdirectory(check)

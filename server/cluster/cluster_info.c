@@ -34,6 +34,14 @@ static uint64_t bus_links(void *context)
     return count;
 }
 
+static void print_open_slots(const struct cluster *core, struct buf *out)
+{
+    struct report_counts counts;
+
+    report_counts(core, &counts);
+    buf_append_format(out, "slots_open:%u\r\n", counts.slots_migrating + counts.slots_importing);
+}
+
 static void print_risk(void *context, struct cluster *core)
 {
     struct buf *out = context, reason = {0};
@@ -43,6 +51,7 @@ static void print_risk(void *context, struct cluster *core)
     buf_append_str(out, "\r\n");
     buf_free(&reason);
     guard_print_sync_set(core, out);
+    print_open_slots(core, out);
 }
 
 static void section(void *context, struct buf *out)

@@ -345,7 +345,9 @@ static void section(void *context, struct buf *out)
                       on && since_ms > 0 ? (long long)(clock_ms(CLOCK_REALTIME) - since_ms) / 1000 : -1,
                       on && since_ms > 0 ? log_after(a, a->saved) : 0);
     buf_append_format(out, "archive_gaps:%" PRIu64 "\r\narchive_last_error:%s\r\n", a->gaps, a->error);
+    buf_append_format(out, "archive_last_gap_time:%lld\r\n", (long long)a->last_gap_ms / 1000);
     pthread_mutex_unlock(&a->lock);
+    buf_append_format(out, "archive_interval_seconds:%lld\r\n", (long long)config_int(node_config(a->node), "archive-interval"));
 }
 
 static void tick(void *context, msec_t now_ms)

@@ -46,6 +46,7 @@ struct archiver {
     msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
     msec_t reached_ms; /* unix time; 0: nothing archived yet */
     uint64_t gaps;
+    msec_t last_gap_ms; /* a Unix time */
     char error[ERROR_BYTES]; /* of the last try; "": it worked */
 };
 

@@ -97,6 +97,7 @@ static void note_gap(struct archiver *a, lsn_t from, lsn_t to)
     log_event(LOG_WARNING, "archive_gap from=%" PRIu64 " to=%" PRIu64 ": take a backup", from, to);
     pthread_mutex_lock(&a->lock);
     a->gaps++;
+    a->last_gap_ms = clock_ms(CLOCK_REALTIME);
     pthread_mutex_unlock(&a->lock);
 }
 

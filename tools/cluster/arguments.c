@@ -28,6 +28,12 @@ static const struct option_row basic_rows[] = {
 
 /* New options belong here. */
 static const struct option_row further_rows[] = {
+    {"--json", NULL, OPTION_FLAG, &given.json, NULL, "check: print the findings as JSON"},
+    {"--accept", NULL, OPTION_LIST, &given.accepted, "CHECK,...", "check: the findings of these checks do not count"},
+    {"--copies", NULL, OPTION_TEXT, &given.copies, "N", "the number of copies of each shard, including its master"},
+    {"--backup-age", NULL, OPTION_TEXT, &given.backup_age, "HOURS", "check: the maximum age of the newest backup (default: 48)"},
+    {"--certificate-days", NULL, OPTION_TEXT, &given.certificate_days, "DAYS", "check: how long certificates must last (default: 14)"},
+    {"--disk-free", NULL, OPTION_TEXT, &given.disk_free, "PERCENT", "check: how much of each disk must be free (default: 10)"},
     {"--file", NULL, OPTION_TEXT, &given.file, "FILE", "config, acl: read directives or users from this file; - is the standard input"},
     {"--no-save", NULL, OPTION_FLAG, &given.no_save, NULL, "config, acl: change the running nodes, but not their files"},
     {"--version", NULL, OPTION_FLAG, &wants_version, NULL, "print the version"},

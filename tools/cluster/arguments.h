@@ -23,6 +23,11 @@ struct arguments {
     long slots;
     struct option_list ranges, weights;
 
+    /* check */
+    bool json;
+    struct option_list accepted;
+    const char *copies, *backup_age, *certificate_days, *disk_free;
+
     /* config and acl */
     const char *file;
     bool no_save;

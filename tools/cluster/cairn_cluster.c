@@ -9,6 +9,11 @@
 enum { EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_INTERRUPTED = 128 + SIGINT };
 
 const struct command commands[] = {
+    {.name = "check",
+     .synopsis = "HOST:PORT [--json] [--accept CHECK,...] [--copies N] [--backup-age HOURS] [--certificate-days DAYS] "
+                 "[--disk-free PERCENT]",
+     .help = "report what is wrong or unsafe, with remedies; the exit status is 1 if there is a finding",
+     .run = check_command},
     {0},
 };
 

@@ -22,4 +22,6 @@ struct command {
 
 extern const struct command commands[]; /* up to a row without a name */
 
+enum err check_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+
 #endif

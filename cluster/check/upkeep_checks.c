@@ -1,0 +1,55 @@
+/*
+ * upkeep_checks.c - whether the log is being archived, and whether there is a recent backup. Ages are measured by the nodes' clocks.
+ */
+#include "cluster/check/inspection_priv.h"
+
+enum { ARCHIVE_LAG_MAX_S = 900, VERIFIED_AGE_MIN_S = 2 * DAY_S };
+
+void check_archive(struct inspection *in, const struct inspected *n)
+{
+    static const struct advice missing = {FINDING_WARNING,
+                                          "Set archive-repository on all nodes with `cairn-cluster config`, and then take a backup."};
+    static const struct advice failing = {FINDING_WARNING, "Make the repository reachable and writable. The node retries by itself."};
+    static const struct advice late = {FINDING_WARNING,
+                                       "Check that the node reaches the other nodes, and that the repository keeps up with its writes."};
+    static const struct advice gap = {FINDING_WARNING, "Take a new backup with `cairn-snapshot backup`."};
+    const uint64_t lag_s = info_text_number(n->info, "archive_lag_seconds");
+
+    if (n->seen->row.is_witness)
+        return;
+    if (!info_text_is(n->info, "archive_enabled", "1"))
+        inspection_report(in, n, missing, "The node has no archive, although other nodes have one.");
+    else if (info_text_is(n->info, "role", "master") && info_text_field(n->info, "archive_last_error").size > 0)
+        inspection_report(in, n, failing, "The log cannot be archived: %s", FIELD_TEXT(n, "archive_last_error"));
+    else if (lag_s > ARCHIVE_LAG_MAX_S + info_text_number(n->info, "archive_interval_seconds"))
+        inspection_report(in, n, late, "The archive is %s behind.", DURATION_TEXT(lag_s));
+    if (info_text_number(n->info, "archive_gaps") > 0 && inspection_require(in, n, "archive_last_gap_time") &&
+        info_text_number(n->info, "archive_last_gap_time") >= in->saved_s)
+        inspection_report(in, n, gap, "The archive has a gap after the newest backup, so later moments cannot be restored.");
+}
+
+/* A backup covers the whole cluster, including the keys of shards that were added later. So the newest time of any node counts. */
+void check_backups(struct inspection *in)
+{
+    static const struct advice none = {FINDING_WARNING, "Run `cairn-snapshot backup`, and schedule it. See docs/backup.md."};
+    static const struct advice old = {FINDING_WARNING, "Run `cairn-snapshot backup`, and find out why its schedule has not done so."};
+    static const struct advice unverified = {FINDING_WARNING, "Run `cairn-snapshot verify --report`, and act on its result."};
+    static const struct advice future = {FINDING_UNKNOWN, "Correct the clocks of the nodes and of the backup job, and take a backup."};
+    const uint64_t age_max_s = in->options->backup_hours * HOUR_S;
+    const struct inspected *n = in->nodes;
+    uint64_t now_s;
+
+    while (n < in->end && !n->seen->answered)
+        n++;
+    if (n == in->end || !inspection_require(in, n, "server_time_usec"))
+        return;
+    now_s = info_text_number(n->info, "server_time_usec") / 1000000;
+    if (in->saved_s == 0)
+        inspection_report(in, NULL, none, "No backup has been reported.");
+    else if (in->saved_s > now_s + HOUR_S)
+        inspection_report(in, NULL, future, "The time of the newest backup is %s in the future.", DURATION_TEXT(in->saved_s - now_s));
+    else if (in->saved_s + age_max_s < now_s)
+        inspection_report(in, NULL, old, "The newest backup is %s old.", DURATION_TEXT(now_s - in->saved_s));
+    else if (in->verified_s != 0 && in->verified_s + age_max_s < now_s && in->verified_s + VERIFIED_AGE_MIN_S < now_s)
+        inspection_report(in, NULL, unverified, "The newest verified backup is %s old.", DURATION_TEXT(now_s - in->verified_s));
+}
