@@ -1,6 +1,6 @@
 # Each folder is a library that may use those before it.
 set(parts conf node client run net stat acl pubsub script integrity watchdog replication snapshot cluster group proxy sentinel
-    migration http cmd import)
+    migration repair http cmd import)
 foreach(part ${parts})
     add_subdirectory(${part})
 endforeach()

@@ -15,7 +15,7 @@ ENGINE = ["engine/key", "engine/store", "engine/set", "engine/json", "engine/typ
 SERVER = ["server/conf", "server/node", "server/client", "server/run", "server/net", "server/stat", "server/acl", "server/pubsub",
           "server/script", "server/integrity", "server/watchdog",
           "server/replication", "server/snapshot", "server/cluster", "server/group", "server/proxy",
-          "server/sentinel", "server/migration", "server/http", "server/cmd", "server/import", "server"]
+          "server/sentinel", "server/migration", "server/repair", "server/http", "server/cmd", "server/import", "server"]
 BELOW_SERVER = {"base", *ENGINE, "persistence", "cluster"}
 
 # The libraries that each library may use.
