@@ -287,16 +287,17 @@ static bool is_due(const struct archiver *a)
 
 static void look(struct archiver *a, bool at_once)
 {
+    const unsigned settings = atomic_load(&a->settings_changed);
     struct buf path = {0};
     const char *repository = config_string(node_config(a->node), "archive-repository", &path);
-    enum err e;
+    enum err e = OK;
 
     if (repository[0] == '\0' || !is_master(a) || node_loading(a->node, NULL)) {
         if (repository[0] != '\0' && a->run.replid[0] != '\0')
             step_down(a, repository);
         rest(a);
         slot_record_forget(record_of(a));
-    } else if (at_once || is_due(a)) {
+    } else if (at_once || settings != atomic_load(&a->settings_tried) || is_due(a)) {
         struct history h;
 
         wal_history(node_wal(a->node), &h);
@@ -310,6 +311,8 @@ static void look(struct archiver *a, bool at_once)
         else
             report(a, e);
     }
+    if (e != ERR_AGAIN)
+        atomic_store(&a->settings_tried, settings);
     buf_free(&path);
 }
 
@@ -319,7 +322,7 @@ static void run(void *context)
 
     (void)background_lower_priority();
     while (!atomic_load(&a->finishing)) {
-        look(a, atomic_exchange(&a->reconfigured, false));
+        look(a, false);
         if (!background_wait(&a->thread, LOOK_MS))
             return;
     }
@@ -345,6 +348,7 @@ static void section(void *context, struct buf *out)
                       on && since_ms > 0 ? (long long)(clock_ms(CLOCK_REALTIME) - since_ms) / 1000 : -1,
                       on && since_ms > 0 ? log_after(a, a->saved) : 0);
     buf_append_format(out, "archive_gaps:%" PRIu64 "\r\narchive_last_error:%s\r\n", a->gaps, a->error);
+    buf_append_format(out, "archive_settings_pending:%d\r\n", on && atomic_load(&a->settings_changed) != atomic_load(&a->settings_tried));
     buf_append_format(out, "archive_last_gap_time:%lld\r\n", (long long)a->last_gap_ms / 1000);
     pthread_mutex_unlock(&a->lock);
     buf_append_format(out, "archive_interval_seconds:%lld\r\n", (long long)config_int(node_config(a->node), "archive-interval"));
@@ -374,7 +378,7 @@ static enum err on_setting(void *context, struct config *c)
     struct archiver *a = context;
 
     (void)c;
-    atomic_store(&a->reconfigured, true);
+    atomic_fetch_add(&a->settings_changed, 1);
     hurry(a);
     return OK;
 }

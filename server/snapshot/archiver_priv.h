@@ -40,7 +40,8 @@ struct archiver {
     pthread_cond_t on_finished;
     bool finished;            /* the last round is over */
     atomic_bool finishing;    /* the last round is wanted; needs no lock */
-    atomic_bool reconfigured; /* the repository or its key was set since the last look; needs no lock */
+    /* How often the repository or its key was set, and that count when the last look with a result began. They need no lock. */
+    atomic_uint settings_changed, settings_tried;
     struct archive_hold hold;
     lsn_t saved;       /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */
     msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
