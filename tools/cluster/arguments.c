@@ -34,7 +34,8 @@ static const struct option_row further_rows[] = {
     {"--backup-age", NULL, OPTION_TEXT, &given.backup_age, "HOURS", "check: the maximum age of the newest backup (default: 48)"},
     {"--certificate-days", NULL, OPTION_TEXT, &given.certificate_days, "DAYS", "check: how long certificates must last (default: 14)"},
     {"--disk-free", NULL, OPTION_TEXT, &given.disk_free, "PERCENT", "check: how much of each disk must be free (default: 10)"},
-    {"--file", NULL, OPTION_TEXT, &given.file, "FILE", "config, acl: read directives or users from this file; - is the standard input"},
+    {"--file", NULL, OPTION_TEXT, &given.file, "FILE",
+     "config, acl: further arguments, such as passwords, one per line; - is the standard input"},
     {"--no-save", NULL, OPTION_FLAG, &given.no_save, NULL, "config, acl: change the running nodes, but not their files"},
     {"--version", NULL, OPTION_FLAG, &wants_version, NULL, "print the version"},
 };

@@ -8,12 +8,42 @@
 
 enum { EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_INTERRUPTED = 128 + SIGINT };
 
+/* Scripts may pass the same options to all commands for slots, which ignore those that they do not need. */
+#define SLOT_OPTIONS "--from --to --slots --range --weight --timeout"
+
 const struct command commands[] = {
     {.name = "check",
      .synopsis = "HOST:PORT [--json] [--accept CHECK,...] [--copies N] [--backup-age HOURS] [--certificate-days DAYS] "
                  "[--disk-free PERCENT]",
      .help = "report what is wrong or unsafe, with remedies; the exit status is 1 if there is a finding",
      .run = check_command},
+    {.name = "config",
+     .synopsis = "HOST:PORT [get PATTERN ... | set NAME VALUE ...] [--file FILE] [--no-save] [--timeout SECONDS] [--simulate]",
+     .help = "show the directives that differ between nodes, or get directives, or set and save them on all nodes",
+     .words_max = COMMAND_WORDS_MAX,
+     .takes_dashes = true,
+     .run = config_command},
+    {.name = "acl",
+     .synopsis = "HOST:PORT [list | setuser NAME RULE ... | deluser NAME ... | copy [NAME ...]] [--file FILE] [--no-save] [--simulate]",
+     .help = "show the users, or change and save them on all nodes; copy gives all nodes the users of HOST:PORT",
+     .words_max = COMMAND_WORDS_MAX,
+     .takes_dashes = true,
+     .run = acl_command},
+    {.name = "status",
+     .synopsis = "HOST:PORT",
+     .other_options = SLOT_OPTIONS " --simulate",
+     .help = "print the slots and the migrations of each master",
+     .run = status_command},
+    {.name = "cancel",
+     .synopsis = "HOST:PORT",
+     .other_options = SLOT_OPTIONS,
+     .help = "cancel all running migrations",
+     .run = cancel_command},
+    {.name = "verify",
+     .synopsis = "HOST:PORT [--timeout SECONDS]",
+     .other_options = SLOT_OPTIONS " --simulate",
+     .help = "compare every master with its replicas while they serve, and print the keys that differ",
+     .run = verify_command},
     {0},
 };
 

@@ -23,5 +23,12 @@ struct command {
 extern const struct command commands[]; /* up to a row without a name */
 
 enum err check_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err config_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err acl_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err status_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err move_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err rebalance_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err cancel_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err verify_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 
 #endif

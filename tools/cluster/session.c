@@ -46,6 +46,20 @@ void session_complain(const char *format, ...)
     va_end(values);
 }
 
+void session_print_quoted(struct slice bytes)
+{
+    putchar('"');
+    for (size_t i = 0; i < bytes.size; i++) {
+        const uint8_t c = bytes.data[i];
+
+        if (c < ' ' || c > '~')
+            printf("\\x%02x", c);
+        else
+            printf("%s%c", c == '"' || c == '\\' ? "\\" : "", c);
+    }
+    putchar('"');
+}
+
 const char *session_print_size(double bytes, char out[SESSION_SIZE_TEXT_MAX])
 {
     static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
@@ -172,13 +186,11 @@ static void call(void *context, struct net_call *calls, size_t count)
             net_pool_call(s->logins[next].pool, &calls[i], 1);
 }
 
-void session_add_password(struct session *session, const char *password)
+static struct net_pool *new_pool(struct session_state *s, const char *password)
 {
-    struct session_state *s = (struct session_state *)session;
-    char *copy = xstrdup(password);
     const struct net_pool_options options = {
-        .user = session->user,
-        .password = copy,
+        .user = s->session.user,
+        .password = password,
         .timeout_ms = SESSION_TIMEOUT_MS,
         .tls_hint = s->tls != NULL ? "does the node require --cert and --key?" : "does the node require --tls?",
         .connect = connect_to,
@@ -186,8 +198,35 @@ void session_add_password(struct session *session, const char *password)
         .context = s,
     };
 
+    return net_pool_new(&options);
+}
+
+enum err session_probe(struct session *session, const struct net_endpoint *node)
+{
+    struct session_state *s = (struct session_state *)session;
+    struct net_call probe = {.to = *node};
+    enum err e;
+
+    NET_CALL_ADD(&probe, "INFO", "server");
+    for (size_t i = 0; i < s->login_count && (i == 0 || login_was_refused(&probe)); i++) {
+        struct net_pool *pool = new_pool(s, s->logins[i].password);
+
+        net_pool_call(pool, &probe, 1);
+        net_pool_free(pool);
+    }
+    e = net_call_result(&probe);
+    net_call_fini(&probe);
+    return e;
+}
+
+void session_add_password(struct session *session, struct slice password)
+{
+    struct session_state *s = (struct session_state *)session;
+    char *copy = xcalloc(password.size + 1, 1);
+
+    memcpy(copy, password.data, password.size);
     ALLOC_GROW_BY_COUNT(s->logins, s->login_count);
-    s->logins[s->login_count++] = (struct login){.password = copy, .pool = net_pool_new(&options)};
+    s->logins[s->login_count++] = (struct login){.password = copy, .pool = new_pool(s, copy)};
 }
 
 /* ---- The options ---- */
@@ -289,7 +328,7 @@ enum err session_open(const struct arguments *a, struct session **out)
         .patience_ms = a->timeout_ms > 0 ? a->timeout_ms : 0,
     };
     s->progress_printed_ms = clock_steady_ms();
-    session_add_password(&s->session, s->session.password);
+    session_add_password(&s->session, slice_str(s->session.password));
     catch_interrupt();
     *out = &s->session;
     return OK;

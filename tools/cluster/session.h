@@ -27,12 +27,18 @@ enum err session_open(const struct arguments *a, struct session **out) WARN_UNUS
 void session_close(struct session *s); /* accepts NULL */
 
 /* From now on, a node that refuses the login is also tried with this password, which is copied. */
-void session_add_password(struct session *s, const char *password);
+void session_add_password(struct session *s, struct slice password);
+
+/* Checks that a node accepts a new connection and the login. */
+enum err session_probe(struct session *s, const struct net_endpoint *node) WARN_UNUSED;
 
 bool session_is_interrupted(void);
 
 /* Prints "cairn-cluster: ", the text and a newline to the standard error. */
 void session_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Prints bytes in quotes, as redis-cli reads them. */
+void session_print_quoted(struct slice bytes);
 
 /* Writes a size such as "1250 kB", and returns `out`. The text of the macro lives until the end of the enclosing block. */
 const char *session_print_size(double bytes, char out[SESSION_SIZE_TEXT_MAX]);

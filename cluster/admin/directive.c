@@ -1,0 +1,27 @@
+/*
+ * directive.c - the patterns of the secret and of the local directives.
+ */
+#include "cluster/admin/directive.h"
+
+#include "base/glob.h"
+#include "cluster/admin/info_text.h"
+
+static bool matches(struct slice name, const char *patterns)
+{
+    for (struct slice rest = slice_str(patterns); rest.size > 0;)
+        if (glob_match(info_text_take(&rest, ' '), name, true))
+            return true;
+    return false;
+}
+
+bool directive_is_secret(struct slice name)
+{
+    return matches(name, "requirepass *-pass *password *auth *-token *secret* masteruser primaryuser *-repair-user user rename-command");
+}
+
+bool directive_is_local(struct slice name)
+{
+    return matches(name,
+                   "port *-port bind *-bind bind-source-addr unixsocket *-announce-* availability-zone syslog-ident *cpulist "
+                   "dir *-dir aclfile pidfile logfile dbfilename cluster-config-file tls-*-file tls-*-pass import replicaof slaveof");
+}
