@@ -10,7 +10,7 @@ list(REVERSE parts)
 list(TRANSFORM parts PREPEND server_)
 room(server_whole
     SOURCES start_settings.c start_check.c live_settings.c space.c node_open.c node_run.c node_stop.c ports.c memory_split.c memory_watch.c
-        files.c
+        files.c tls_reload.c
     USES ${parts})
 
 add_executable(cairn_server main.c supervise.c allocator.c pin_code.c)

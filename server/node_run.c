@@ -28,6 +28,7 @@
 #include "server/sentinel/sentinel.h"
 #include "server/snapshot/archiver.h"
 #include "server/start_settings.h"
+#include "server/tls_reload.h"
 #include "server/watchdog/watchdog.h"
 
 enum { TICK_MS = 100, STOP_STEP_MS = 2 };
@@ -50,6 +51,7 @@ struct main_loop {
         char text[512];
     } recovery;
     struct ports *ports;
+    struct tls_reload tls_reload;
 };
 
 static void close_handles(struct main_loop *m)
@@ -210,6 +212,8 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         e = http_open(n, workers, &http);
     if (e == OK)
         e = sentinel_open(n, &sentinel);
+    if (e == OK)
+        e = tls_reload_start(&m.tls_reload, n);
     if (e == OK) {
         listening(context);
         if (!node_loading(n, NULL))
@@ -230,6 +234,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         (void)err_set(e, "%s", text);
     }
     progress_loop_end();
+    tls_reload_stop(&m.tls_reload);
     watchdog_stop(watchdog);
     proxy_close(proxy);
     commit_gate_stop(n->commit_gate);

@@ -109,6 +109,8 @@ const struct option option_table[] = {
     B("tls-session-caching", NULL, 0, "yes", "Let clients resume TLS sessions."),
     I("tls-session-cache-size", NULL, 0, "20480", 0, INT32_MAX, "The maximum number of cached TLS sessions."),
     I("tls-session-cache-timeout", NULL, 0, "300", 0, INT32_MAX, "Seconds for which a cached TLS session can be resumed."),
+    I("tls-auto-reload-interval", NULL, 0, "0", 0, ANY,
+      "Seconds between checks whether the certificate and key files have changed, and must be loaded again. 0 turns this off."),
     /* Security */
     S("requirepass", NULL, OPTION_BYTES | SECRET, "", "The password of the default user."),
     S("aclfile", NULL, IMM, "", "The file that defines the users. `ACL LOAD` reads it and `ACL SAVE` writes it."),
@@ -456,7 +458,6 @@ const struct option option_table[] = {
     B("import-mode", NULL, OTHER_IDLE, "no", "Keys always expire on time."),
     S("rdb-version-check", NULL, OTHER, "strict", "Newer files are read if Cairn knows all their value types."),
     S("tls-auth-clients-user", NULL, OTHER_IDLE, "off", "A client certificate does not log a user in."),
-    I("tls-auto-reload-interval", NULL, OTHER_IDLE, "0", 0, ANY, "Use `CONFIG SET tls-cert-file` to reload the certificates."),
     B("lua-enable-insecure-api", "lua-enable-deprecated-api", OTHER_IDLE, "no", "The deprecated Lua functions are never available."),
     S("hash-seed", NULL, OTHER, "", "It does not apply to Cairn."),
     I("client-default-resp", NULL, OTHER_IDLE, "2", 2, 3, "Connections always start with RESP2."),

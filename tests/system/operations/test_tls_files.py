@@ -104,3 +104,16 @@ def _() -> None:
                 must(master, "SET", directive, 1)
                 wait_until(lambda key=directive: must(replica, "EXISTS", key), 30, "the replica is back")
                 true("tls_files_unusable" in replica.log_tail(99), "the warning")
+
+
+@test("with tls-auto-reload-interval, a renewed certificate is loaded as soon as its key is there too")
+def _() -> None:
+    need_cairn()
+    tls, renewed, port = certificate(tls_auth_clients="no"), certificate(), free_port()
+    with Server(tls_port=port, tls_auto_reload_interval=1, **tls) as node:
+        first = ssl.get_server_certificate(("127.0.0.1", port))
+        shutil.copy(renewed["tls_cert_file"], tls["tls_cert_file"])
+        wait_until(lambda: "TLS settings refused" in node.log_tail(99), 30, "the node has seen half of the renewal")
+        equal(ssl.get_server_certificate(("127.0.0.1", port)), first)
+        shutil.copy(renewed["tls_key_file"], tls["tls_key_file"])
+        wait_until(lambda: ssl.get_server_certificate(("127.0.0.1", port)) != first, 30, "the new certificate is in use")
