@@ -16,6 +16,7 @@ room(engine_set
         slot/databases_old.c
         slot/garbage.c
         slot/ids.c
+        slot/lock_table.c
         slot/long_hold.c
         slot/rank_queue.c
         slot/scan.c

@@ -122,7 +122,7 @@ static enum err fill_part(struct run *r, slot_t number)
         e = read_part_locked(r, number);
     if (e == OK)
         add_part(r, slot);
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
@@ -142,7 +142,7 @@ static uint64_t prepare(struct run *r, slot_t number)
         slot->index->filling = true;
         (void)key_index_reserve(s, slot->index, cold); /* if that is too much, it grows as far as it can */
     }
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
     return cold;
 }
 
@@ -171,7 +171,7 @@ static enum err open_cursor(struct run *r)
     locked = slot_lock_any(r->set); /* the family stays meanwhile, and the cursor keeps what it saw */
     if (set_space(r->set, r->db) == r->space)
         e = cursor_open(r->set->store, set_family(r->set, r->space), STORE_SCAN, buf_slice(&r->from), buf_slice(&r->to), &r->cursor);
-    pthread_mutex_unlock(&r->set->locks[locked]);
+    lock_table_unlock(&r->set->locks, locked);
     return e;
 }
 
@@ -337,7 +337,7 @@ static void shrink(struct set *s)
             if (!slot_lock_or_give_way(s, (slot_t)i, true))
                 continue;
             key_index_drop(s, &space->slots[i]);
-            pthread_mutex_unlock(&s->locks[i]);
+            lock_table_unlock(&s->locks, i);
         }
 }
 

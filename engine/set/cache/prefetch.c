@@ -17,7 +17,7 @@ struct ahead {
 
 void set_prefetch_lock(struct set *s, slot_t slot)
 {
-    prefetch_bytes(&s->locks[slot], sizeof s->locks[slot]);
+    prefetch_bytes(&s->locks.lines[slot / LOCKS_PER_WORD], 1);
 }
 
 static void fetch_cell(const struct table *t, const struct set_wanted *key)
@@ -61,7 +61,7 @@ void set_prefetch(struct set *s, unsigned db, const struct set_wanted *keys, siz
     for (size_t i = 0; i < count; i++) {
         bool ours = held || (i > 0 && keys[i - 1].slot == keys[i].slot && ahead[i - 1].slot != NULL);
 
-        ahead[i].locked = !ours && pthread_mutex_trylock(&s->locks[keys[i].slot]) == 0;
+        ahead[i].locked = !ours && lock_table_try(&s->locks, keys[i].slot);
         ahead[i].slot = ours || ahead[i].locked ? &space->slots[keys[i].slot] : NULL;
     }
     for (size_t i = 0; i < count; i++)
@@ -74,5 +74,5 @@ void set_prefetch(struct set *s, unsigned db, const struct set_wanted *keys, siz
             obj_prefetch_value(ahead[i].o);
     for (size_t i = 0; i < count; i++)
         if (ahead[i].locked)
-            pthread_mutex_unlock(&s->locks[keys[i].slot]);
+            lock_table_unlock(&s->locks, keys[i].slot);
 }

@@ -228,10 +228,10 @@ static bool visit_next(struct set *s, size_t *freed)
 
     if (space == NULL)
         return false;
-    if (pthread_mutex_trylock(&s->locks[number]) != 0)
+    if (!lock_table_try(&s->locks, number))
         return true;
     *freed += visit(s, space, number, choice_at(s, place), &rest);
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
     if (rest != REST_NONE)
         stay_at(s, place);
     if (rest == REST_OF_COLLECTION)
@@ -247,11 +247,11 @@ static bool visit_unfinished(struct set *s, size_t *freed)
     enum rest rest = REST_NONE;
     struct space *space;
 
-    if (at == 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
+    if (at == 0 || !lock_table_try(&s->locks, number))
         return false;
     if ((space = space_at(s, place)) != NULL)
         *freed += visit(s, space, number, choice_at(s, atomic_load(&cache_of(s)->sweep.hand)), &rest);
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
     if (rest != REST_OF_COLLECTION)
         (void)atomic_compare_exchange_strong(&cache_of(s)->sweep.unfinished_at, &at, 0);
     if (rest == REST_NONE)
@@ -375,9 +375,9 @@ void set_evict_all(struct set *s)
 
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;) {
         for (unsigned number = 0; (number = slot_bits_next(&space->loaded, number)) < SLOTS; number++) {
-            pthread_mutex_lock(&s->locks[number]);
+            lock_table_lock(&s->locks, number);
             evict_slot(s, space, &space->slots[number]);
-            pthread_mutex_unlock(&s->locks[number]);
+            lock_table_unlock(&s->locks, number);
         }
     }
 }

@@ -209,12 +209,12 @@ static void begin(struct set *s)
     atomic_store(&cache_of(s)->maxdata.weighs, true);
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;)
         for (unsigned i = 0; i < SLOTS && db < SET_DATABASES_MAX; i++) {
-            pthread_mutex_lock(&s->locks[i]);
+            lock_table_lock(&s->locks, i);
             if (space == set_space(s, db))
                 weight_unknown(s, &space->slots[i]);
             else
                 atomic_store(&cache_of(s)->maxdata.weighs, false); /* SWAPDB: once more */
-            pthread_mutex_unlock(&s->locks[i]);
+            lock_table_unlock(&s->locks, i);
         }
 }
 
@@ -260,7 +260,7 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
                 more = more && space->slots[w->slot].unweighed != 0;
                 if (more)
                     e = weigh_part(s, space, (slot_t)w->slot);
-                pthread_mutex_unlock(&s->locks[w->slot]);
+                lock_table_unlock(&s->locks, w->slot);
             }
             if (e != OK)
                 retry_later(s, w);

@@ -175,12 +175,12 @@ static void counts_copy(struct set *s, const struct space *from, struct space *t
     for (unsigned i = 0; i < SLOTS; i++) {
         const struct slot *slot = &from->slots[i];
 
-        pthread_mutex_lock(&s->locks[i]);
+        lock_table_lock(&s->locks, i);
         if (slot->keys > 0)
             set_count(s, to, (slot_t)i, (int64_t)slot->keys, (int64_t)slot->expires);
         if (slot->expires > 0 || atomic_load(&slot->next_expire_ms) != 0 || atomic_load(&slot->cold_expire_ms) != 0)
             slot_expires(to, &to->slots[i].cold_expire_ms, 1); /* unknown: the keeper looks */
-        pthread_mutex_unlock(&s->locks[i]);
+        lock_table_unlock(&s->locks, i);
     }
 }
 

@@ -114,13 +114,13 @@ static enum err read_record(struct graft_reader *r, const struct source_family *
     struct family *family;
     enum err e;
 
-    pthread_mutex_lock(&s->locks[r->slot]);
+    lock_table_lock(&s->locks, r->slot);
     family = store_family(s->store, source->uid);
     if (s->databases.histories == r->histories && family != NULL && store_family_born(family) == source->born)
         e = store_snapshot_get(r->snapshot, family, buf_slice(&r->prefix), &r->record);
     else
         e = err_set(ERR_CLOSED, "a database has been flushed or replaced");
-    pthread_mutex_unlock(&s->locks[r->slot]);
+    lock_table_unlock(&s->locks, r->slot);
     return e;
 }
 
@@ -226,13 +226,13 @@ static enum err write_if_full(struct graft *g)
 /* due_ms: when something in the slot expires; 0: nothing new does. */
 static void count(struct graft *g, struct space *space, slot_t number, int64_t keys, int64_t expires, msec_t due_ms)
 {
-    pthread_mutex_lock(&g->set->locks[number]);
+    lock_table_lock(&g->set->locks, number);
     set_count(g->set, space, number, keys, expires);
     if (due_ms != 0) {
         slot_expires(space, &space->slots[number].cold_expire_ms, due_ms);
         hints_added(space, number, due_ms);
     }
-    pthread_mutex_unlock(&g->set->locks[number]);
+    lock_table_unlock(&g->set->locks, number);
 }
 
 void graft_count(struct graft *g, unsigned db, slot_t slot, int64_t keys, int64_t expires)

@@ -221,12 +221,12 @@ static slot_t lock_some(struct set *s, struct space *space, slot_t first, slot_t
 
     for (; i <= last && i - first < RANGE_DROP_SLOTS_MAX; i++) {
         if (i == first)
-            pthread_mutex_lock(&s->locks[i]);
+            lock_table_lock(&s->locks, i);
         else if (!slot_lock_next(s, (slot_t)i))
             break;
         keys += space->slots[i].keys;
         if (keys > RANGE_DROP_KEYS_MAX && i > first) {
-            pthread_mutex_unlock(&s->locks[i]);
+            lock_table_unlock(&s->locks, i);
             break;
         }
     }
@@ -262,7 +262,7 @@ enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsig
     else
         e = drop_locked(&d, end);
     for (unsigned i = first; i <= d.last; i++)
-        pthread_mutex_unlock(&s->locks[i]);
+        lock_table_unlock(&s->locks, i);
     pass_unlock(s);
     script_free(&d.script);
     buf_free(&d.places);

@@ -128,13 +128,13 @@ enum err landing_add(struct landing *l, slot_t slot, struct slice row, struct sl
 static void slot_lock(struct set *s, const struct landing *l, slot_t slot)
 {
     if (!l->holds)
-        pthread_mutex_lock(&s->locks[slot]);
+        lock_table_lock(&s->locks, slot);
 }
 
 static void slot_unlock(struct set *s, const struct landing *l, slot_t slot)
 {
     if (!l->holds)
-        pthread_mutex_unlock(&s->locks[slot]);
+        lock_table_unlock(&s->locks, slot);
 }
 
 static bool is_first_of_slot(const struct landing *l, size_t i)
@@ -146,7 +146,7 @@ static void unlock_first(struct set *s, const struct landing *l, size_t rows)
 {
     for (size_t i = rows; i-- > 0;)
         if (is_first_of_slot(l, i))
-            pthread_mutex_unlock(&s->locks[l->rows[i].slot]);
+            lock_table_unlock(&s->locks, l->rows[i].slot);
 }
 
 /* All at once, under rule (1) of locks.c. */

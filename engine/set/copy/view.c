@@ -180,9 +180,9 @@ enum err set_view_open_key(struct set *s, unsigned db, struct slice name, slot_t
     v->dbs->slot_keys = xcalloc(SLOTS, sizeof *v->dbs->slot_keys);
     v->done = true;
     for (int i = 0; i < KEY_PASSES_MAX && e == ERR_BUSY; i++) {
-        pthread_mutex_lock(&s->locks[slot]);
+        lock_table_lock(&s->locks, slot);
         e = open_key(s, space, slot, name, v->dbs);
-        pthread_mutex_unlock(&s->locks[slot]);
+        lock_table_unlock(&s->locks, slot);
         if (e == ERR_BUSY) {
             enum err drained = writer_pass(s, false);
 

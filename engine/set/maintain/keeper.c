@@ -33,7 +33,7 @@ static bool ttl_sample(struct set *s, struct space *space, slot_t number, msec_t
 {
     struct table *table = &space->slots[number].table;
 
-    if (pthread_mutex_trylock(&s->locks[number]) != 0)
+    if (!lock_table_try(&s->locks, number))
         return false;
     for (uint32_t i = 0; i < table->capacity && i < TTL_CELLS_MAX && *count < TTL_SAMPLES; i++) {
         const struct obj *o = table_at(table, i);
@@ -43,7 +43,7 @@ static bool ttl_sample(struct set *s, struct space *space, slot_t number, msec_t
             ++*count;
         }
     }
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
     return true;
 }
 

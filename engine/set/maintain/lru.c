@@ -101,7 +101,7 @@ void lru_survey_refresh(struct lru_survey *survey, const struct sample *v)
             !slot_lock_soon(s, (slot_t)number))
             continue;
         survey_slot(survey, v, (slot_t)number, keys, &owed);
-        pthread_mutex_unlock(&s->locks[number]);
+        lock_table_unlock(&s->locks, number);
     }
     if (survey->count < SURVEY_KEYS_MIN)
         survey->count = 0;

@@ -66,23 +66,24 @@ static enum err reap_kind(struct set *s, struct family *f, struct reaper *r, enu
 
 /*
  * The first step waits for the id's own slot, whose holder may still be writing the record that replaces it. After that any slot's lock
- * will do, and the own one may be held all the time by commands that make more garbage. NULL: it gives way to a long command.
+ * will do, and the own one may be held all the time by commands that make more garbage. Returns the slot that it has locked, or SLOTS
+ * if it gives way to a long command.
  */
-static pthread_mutex_t *lock_for_step(struct set *s, struct reaper *r)
+static unsigned lock_for_step(struct set *s, struct reaper *r)
 {
     slot_t slot = r->of.slot;
     msec_t hold_ms;
 
-    if (pthread_mutex_trylock(&s->locks[slot]) == 0)
-        return &s->locks[slot];
+    if (lock_table_try(&s->locks, slot))
+        return slot;
     if (r->behind.size > 0)
         slot = (slot_t)((slot + 1) % SLOTS);
     if (slot_lock_or_give_way(s, slot, r->long_holds < LONG_HOLD_ROUNDS))
-        return &s->locks[slot];
+        return slot;
     hold_ms = atomic_load(&s->long_holds.awaited_ms[slot]);
     r->long_holds += hold_ms > r->long_hold_ms;
     r->long_hold_ms = hold_ms > r->long_hold_ms ? hold_ms : r->long_hold_ms;
-    return NULL;
+    return SLOTS;
 }
 
 static enum err reap_some(struct set *s, struct reaper *r, bool *done)
@@ -91,10 +92,10 @@ static enum err reap_some(struct set *s, struct reaper *r, bool *done)
     struct family *f;
     struct batch *b;
     struct buf row = {0};
-    pthread_mutex_t *lock = lock_for_step(s, r);
+    unsigned locked = lock_for_step(s, r);
     enum err e = OK;
 
-    if (lock == NULL)
+    if (locked == SLOTS)
         return OK;
     b = batch_new();
     f = store_family(s->store, g->uid);
@@ -115,7 +116,7 @@ static enum err reap_some(struct set *s, struct reaper *r, bool *done)
     }
     if (e == OK && batch_count(b) > 0)
         e = store_write(s->store, b);
-    pthread_mutex_unlock(lock);
+    lock_table_unlock(&s->locks, locked);
     writer_count_unflushed(s, b);
     r->rows += batch_count(b);
     batch_free(b);
@@ -203,11 +204,11 @@ static void garbage_found(struct set *s, struct space *space, struct slice key, 
 {
     struct store_value value = {0};
 
-    pthread_mutex_lock(&s->locks[row->slot]);
+    lock_table_lock(&s->locks, row->slot);
     if (!transfers_use_id(s, row->id) && store_get(s->store, set_family(s, space), STORE_DISK_ONCE, key, &value) == OK)
         garbage_add(s->garbage, &(struct garbage){space->uid, row->slot, row->id});
     store_value_free(&value);
-    pthread_mutex_unlock(&s->locks[row->slot]);
+    lock_table_unlock(&s->locks, row->slot);
 }
 
 /* One walk over the store that looks at the garbage rows of each slot, and passes over slots that have nothing. */
@@ -245,9 +246,9 @@ void reaper_find(struct set *s)
         struct cursor *c = NULL;
         enum err e;
 
-        pthread_mutex_lock(&s->locks[0]); /* no family goes meanwhile; the cursor keeps what it saw */
+        lock_table_lock(&s->locks, 0); /* no family goes meanwhile; the cursor keeps what it saw */
         e = cursor_open(s->store, set_family(s, space), STORE_DISK_ONCE, buf_slice(&lower), buf_slice(&upper), &c);
-        pthread_mutex_unlock(&s->locks[0]);
+        lock_table_unlock(&s->locks, 0);
         if (e == OK)
             e = garbage_of_space(s, space, c);
         cursor_close(c);

@@ -173,9 +173,9 @@ static enum err look_at_stored(struct repair *r, slot_t slot)
     if (!has_gap && set_slot_keys(s, r->db, slot) == 0) /* in a gap the count may be too low (txn_stand_in) */
         return OK;
     skipped = salvage_skip_damage(true);
-    pthread_mutex_lock(&s->locks[slot]); /* the family stays meanwhile, and the cursor keeps what it saw */
+    lock_table_lock(&s->locks, slot); /* the family stays meanwhile, and the cursor keeps what it saw */
     e = slot_rows_open(s, set_space(s, r->db), slot, ROW_KEY, STORE_DISK_ONCE, &c);
-    pthread_mutex_unlock(&s->locks[slot]);
+    lock_table_unlock(&s->locks, slot);
     if (e == OK)
         cursor_first(c);
     for (; e == OK && cursor_valid(c); cursor_next(c)) {
@@ -198,7 +198,7 @@ static void keep_objects(struct repair *r, slot_t number)
     struct space *space;
     struct slot *slot;
 
-    pthread_mutex_lock(&r->set->locks[number]);
+    lock_table_lock(&r->set->locks, number);
     space = set_space(r->set, r->db);
     slot = &space->slots[number];
     key_index_drop(r->set, slot); /* every look-up must reach the store, to find out whether it fails */
@@ -213,7 +213,7 @@ static void keep_objects(struct repair *r, slot_t number)
             slot_changed(space, number);
         }
     }
-    pthread_mutex_unlock(&r->set->locks[number]);
+    lock_table_unlock(&r->set->locks, number);
 }
 
 static enum err look_at_all(struct repair *r, const struct salvage *v)

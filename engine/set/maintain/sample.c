@@ -221,7 +221,7 @@ static enum err offer_cold_keys(struct sample *v, struct visit *at)
     at->reused = false;
     if (v->count > first && slot_lock_or_give_way(v->set, at->number, v->gives_way)) {
         rank_rows(v, at, first);
-        pthread_mutex_unlock(&v->set->locks[at->number]);
+        lock_table_unlock(&v->set->locks, at->number);
     } else {
         v->count = first;
     }
@@ -240,7 +240,6 @@ static enum err offer_beyond_field_hints(struct sample *v, struct visit *at)
 
 static void look_at(struct sample *v, struct visit *at)
 {
-    pthread_mutex_t *lock = &v->set->locks[at->number];
     const struct slot *slot = &at->space->slots[at->number];
     enum err e = OK;
 
@@ -252,7 +251,7 @@ static void look_at(struct sample *v, struct visit *at)
             e = plan_rows(v, at);
         v->partial |= slot->keys > 4 * (uint64_t)v->slot_keys && (at->cursor == NULL || at->kind == ROW_KEY);
     }
-    pthread_mutex_unlock(lock);
+    lock_table_unlock(&v->set->locks, at->number);
     if (e == OK && at->cursor != NULL)
         e = offer_cold_keys(v, at);
     if (e == OK && at->field_hint_ms != 0)

@@ -37,7 +37,7 @@ void set_hide(struct set *s, slot_t number, bool hidden)
         for (unsigned i = 0, db; (space = set_space_next(s, &i, &db)) != NULL;)
             hide(space, &space->slots[number], hidden);
     }
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
 }
 
 void set_count(struct set *s, struct space *space, slot_t number, int64_t keys, int64_t expires)
@@ -228,10 +228,10 @@ enum err counts_load(struct set *s, unsigned db)
         }
         atomic_fetch_add(&space->keys, slot->keys);
         atomic_fetch_add(&space->expires, slot->expires);
-        pthread_mutex_lock(&s->locks[number]);
+        lock_table_lock(&s->locks, number);
         if (atomic_load(&s->modes.hidden[number]))
             hide(space, slot, true);
-        pthread_mutex_unlock(&s->locks[number]);
+        lock_table_unlock(&s->locks, number);
     }
     e = cursor_end(c);
 done:
@@ -246,7 +246,7 @@ void set_replay_count(struct set *s, unsigned db, slot_t number, lsn_t lsn, int6
     struct space *space = set_space_make(s, db);
     struct slot *slot = &space->slots[number];
 
-    pthread_mutex_lock(&s->locks[number]);
+    lock_table_lock(&s->locks, number);
     if (lsn > slot->counts_at && lsn > space->counts_at) {
         set_count(s, space, number, keys, expires);
         if (may_expire(s, keys, expires))
@@ -256,5 +256,5 @@ void set_replay_count(struct set *s, unsigned db, slot_t number, lsn_t lsn, int6
         slot_changed(space, number);
         slot->counts_at = lsn;
     }
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
 }

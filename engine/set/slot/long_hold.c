@@ -54,7 +54,7 @@ slot_t slot_lock_any(struct set *s)
 void long_hold_await(struct set *s, slot_t slot)
 {
     (void)!slot_lock_or_give_way(s, slot, false);
-    pthread_mutex_unlock(&s->locks[slot]);
+    lock_table_unlock(&s->locks, slot);
 }
 
 void set_client_threads(struct set *s, unsigned count)

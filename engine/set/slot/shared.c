@@ -16,8 +16,6 @@
 void slots_init(struct set *s)
 {
     atomic_init(&s->replaying, 1); /* until set_start nothing is known to be replayed: the floor stays */
-    for (unsigned i = 0; i < SLOTS; i++)
-        pthread_mutex_init(&s->locks[i], NULL);
     for (unsigned i = 0; i < WATCH_LOCKS; i++)
         pthread_mutex_init(&s->watches.locks[i], NULL);
     databases_init(&s->databases);
@@ -31,8 +29,6 @@ void slots_fini(struct set *s)
     garbage_queue_free(s->garbage);
     databases_close(s);
     ids_close(s->ids);
-    for (unsigned i = 0; i < SLOTS; i++)
-        pthread_mutex_destroy(&s->locks[i]);
 }
 
 void writer_check(enum err e)

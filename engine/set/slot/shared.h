@@ -13,6 +13,7 @@
 #include "engine/set/object/obj_state.h"
 #include "engine/set/slot/journal.h"
 #include "engine/set/slot/keyspace.h"
+#include "engine/set/slot/lock_table.h"
 #include "engine/set/slot/long_hold.h"
 #include "engine/set/slot/slot_lock.h"
 #include "engine/set/slot/space.h"
@@ -66,7 +67,7 @@ struct set {
     struct slot_modes modes;
     struct long_holds long_holds;
     struct watches watches;
-    _Alignas(CACHE_LINE_BYTES) pthread_mutex_t locks[SLOTS];
+    struct lock_table locks;
 };
 
 /* shared.c. The set is zeroed before slots_init. */

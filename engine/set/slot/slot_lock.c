@@ -24,7 +24,7 @@ bool lock_for_a_moment(pthread_mutex_t *lock)
 
 bool slot_lock_soon(struct set *s, slot_t slot)
 {
-    return lock_try(&s->locks[slot], LOCK_SPINS) || lock_for_a_moment(&s->locks[slot]);
+    return lock_table_spin(&s->locks, slot, LOCK_SPINS) || lock_table_lock_within(&s->locks, slot, LOCK_LOOK_MS);
 }
 
 bool slot_lock_next(struct set *s, slot_t slot)
@@ -43,12 +43,12 @@ void slot_lock_yield(struct set *s)
 
 void slot_visit(struct set *s, slot_t slot)
 {
-    if (held_whole == s || lock_try(&s->locks[slot], LOCK_SPINS))
+    if (held_whole == s || lock_table_spin(&s->locks, slot, LOCK_SPINS))
         return;
-    if (long_hold_is(s, slot) || !lock_for_a_moment(&s->locks[slot])) {
+    if (long_hold_is(s, slot) || !lock_table_lock_within(&s->locks, slot, LOCK_LOOK_MS)) {
         long_hold_note(s, slot);
         atomic_fetch_add(&s->long_holds.visitors, 1);
-        pthread_mutex_lock(&s->locks[slot]);
+        lock_table_lock(&s->locks, slot);
         atomic_fetch_sub(&s->long_holds.visitors, 1);
         long_hold_clear(s, slot);
     }
@@ -65,7 +65,7 @@ bool slot_visit_within(struct set *s, slot_t slot, msec_t patience_ms)
 void slot_leave(struct set *s, slot_t slot)
 {
     if (held_whole != s)
-        pthread_mutex_unlock(&s->locks[slot]);
+        lock_table_unlock(&s->locks, slot);
 }
 
 void slot_hold_all(const struct set *s)

@@ -29,7 +29,7 @@ static void unlock_below(struct set *s, unsigned end)
 {
     while (end-- > 0) {
         long_hold_clear(s, (slot_t)end);
-        pthread_mutex_unlock(&s->locks[end]);
+        lock_table_unlock(&s->locks, end);
     }
 }
 

@@ -78,7 +78,7 @@ static enum err lock_slot_alone(struct txn *t, slot_t slot, const struct txn_opt
 {
     for (;;) {
         TRY(may_wait_for(t, &txns_of(t->set)->occupied[slot], options));
-        if (lock_for_a_moment(&t->set->locks[slot]))
+        if (lock_table_lock_within(&t->set->locks, slot, LOCK_LOOK_MS))
             break;
         long_hold_note(t->set, slot);
     }
@@ -108,7 +108,7 @@ static enum err await_long(struct txn *t, slot_t slot, const struct txn_options 
     if (options->stops_writer)
         writer_resume(t);
     TRY(lock_long(t, slot, options));
-    pthread_mutex_unlock(&t->set->locks[slot]);
+    lock_table_unlock(&t->set->locks, slot);
     if (options->stops_writer)
         writer_stop(t);
     return OK;
@@ -125,7 +125,7 @@ static enum err lock_slowly(struct txn *t, slot_t slot, bool alone, bool gives_w
             return alone ? lock_long(t, slot, options) : ERR_BUSY;
         if (!alone && atomic_load(&s->long_holds.roam_waits) > 0)
             return ERR_BUSY;
-        if (lock_for_a_moment(&s->locks[slot]))
+        if (lock_table_lock_within(&s->locks, slot, LOCK_LOOK_MS))
             break;
         long_hold_note(s, slot);
     }
@@ -139,16 +139,19 @@ static enum err lock_all(struct txn *t, const slot_t *slots, size_t count, const
     struct set *s = t->set;
 
     for (size_t i = 0; i < count; i++) {
-        slot_t slot = slots[i];
+        slot_t slot;
         enum err e;
 
+        if (__builtin_expect(count == SLOTS, 0) && (i = lock_table_lock_free_words(&s->locks, (unsigned)i)) == SLOTS)
+            break;
+        slot = slots[i];
         check(i == 0 || slots[i - 1] < slot);
-        if (__builtin_expect(lock_try(&s->locks[slot], options->may_wait ? 1 : LOCK_SPINS), 1))
+        if (__builtin_expect(lock_table_spin(&s->locks, slot, options->may_wait ? 1 : LOCK_SPINS), 1))
             continue;
         if ((e = lock_slowly(t, slot, i == 0 && !options->stops_writer, *rounds < LONG_HOLD_ROUNDS, options)) == OK)
             continue;
         while (i-- > 0)
-            pthread_mutex_unlock(&s->locks[slots[i]]);
+            lock_table_unlock(&s->locks, slots[i]);
         if (e == ERR_BUSY && long_hold_is(s, slot)) {
             TRY(await_long(t, slot, options));
             ++*rounds;
@@ -198,6 +201,17 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
     return OK;
 }
 
+static void release_all(struct txn *t)
+{
+    struct set *s = t->set;
+
+    slot_hold_all(NULL);
+    for (unsigned slot = 0; slot < SLOTS && atomic_load_explicit(&s->long_holds.awaited, memory_order_relaxed) != 0; slot++)
+        long_hold_clear(s, (slot_t)slot);
+    lock_table_unlock_all(&s->locks);
+    t->locks.slot_count = 0;
+}
+
 void locks_release(struct txn *t)
 {
     struct set *s = t->set;
@@ -205,11 +219,11 @@ void locks_release(struct txn *t)
     if (__builtin_expect(t->locks.occupies != 0, 0))
         txn_occupy(t, 0);
     if (__builtin_expect(t->locks.slot_count == SLOTS, 0))
-        slot_hold_all(NULL);
+        release_all(t);
     for (size_t i = t->locks.slot_count; i-- > 0;) {
         if (__builtin_expect(atomic_load_explicit(&s->long_holds.awaited, memory_order_relaxed) != 0, 0))
             long_hold_clear(s, t->locks.slots[i]);
-        pthread_mutex_unlock(&s->locks[t->locks.slots[i]]);
+        lock_table_unlock(&s->locks, t->locks.slots[i]);
     }
     t->locks.slot_count = 0;
     if (__builtin_expect(t->locks.stops_writer, 0))
@@ -264,7 +278,7 @@ static void roam_wait(struct txn *t, slot_t slot)
 
     permit_release(t); /* the slot's owner may be waiting for it */
     atomic_fetch_add(&s->long_holds.roam_waits, 1);
-    while (!lock_for_a_moment(&s->locks[slot])) {
+    while (!lock_table_lock_within(&s->locks, slot, LOCK_LOOK_MS)) {
         unsigned theirs = atomic_load_explicit(&txns_of(s)->occupied[slot], memory_order_relaxed);
 
         if (theirs > t->locks.occupies)
@@ -297,7 +311,7 @@ static void adopt(struct txn *t, slot_t slot)
 
 enum err txn_cover(struct txn *t, slot_t slot)
 {
-    if (!lock_try(&t->set->locks[slot], LOCK_SPINS)) {
+    if (!lock_table_spin(&t->set->locks, slot, LOCK_SPINS)) {
         if (!t->locks.roams && txn_can_restart(t))
             return ERR_BUSY;
         TRY(txn_roam(t));
@@ -310,15 +324,35 @@ enum err txn_cover(struct txn *t, slot_t slot)
 /* Locks all slots that are not `ours` and returns SLOTS. Or returns one that is held for long, with none of them locked. */
 static unsigned lock_others(struct set *s, const bool *ours)
 {
-    for (unsigned slot = 0; slot < SLOTS; slot++) {
+    for (unsigned slot = 0; (slot = lock_table_lock_free_words(&s->locks, slot)) < SLOTS; slot++) {
         if (ours[slot] || slot_lock_soon(s, (slot_t)slot))
             continue;
         for (unsigned i = 0; i < slot; i++)
             if (!ours[i])
-                pthread_mutex_unlock(&s->locks[i]);
+                lock_table_unlock(&s->locks, i);
         return slot;
     }
     return SLOTS;
+}
+
+/* All slots are locked now. The transaction's first slot keeps its place in the list, because its commands are counted there. */
+static void adopt_all(struct txn *t)
+{
+    struct set *s = t->set;
+    slot_t first = t->locks.slot_count > 0 ? t->locks.slots[0] : 0, *slots;
+
+    slots_reserve(t, SLOTS);
+    slots = t->locks.slots;
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        slots[slot] = (slot_t)slot;
+    slots[first] = 0;
+    slots[0] = first;
+    t->locks.slot_count = SLOTS;
+    slot_hold_all(s);
+    if (t->locks.occupies != 0)
+        txn_occupy(t, t->locks.occupies);
+    if (atomic_load(&s->modes.still_count) > 0 || atomic_load(&s->modes.following))
+        t->options.keep_expired = true;
 }
 
 /* A script that loops may keep its slot for ever: the wait for it must not stop the clients of all other slots. */
@@ -335,9 +369,7 @@ enum err txn_cover_all(struct txn *t)
         roam_wait(t, (slot_t)held);
         adopt(t, (slot_t)held);
     }
-    for (unsigned slot = 0; slot < SLOTS; slot++)
-        if (!ours[slot])
-            adopt(t, (slot_t)slot);
+    adopt_all(t);
     return OK;
 }
 

@@ -76,10 +76,10 @@ bool txn_overwrite_would_read(struct txn *t, const struct txn_options *options, 
     bool reads;
 
     check(t->locks.slot_count == 0);
-    if (atomic_load(&s->replaying) != 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
+    if (atomic_load(&s->replaying) != 0 || !lock_table_try(&s->locks, number))
         return false;
     txn_start(t, options);
     reads = overwrite_reads(t, number, key);
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
     return reads;
 }

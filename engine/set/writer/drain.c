@@ -289,7 +289,7 @@ static enum err drain_slot(struct set *s, struct flight *f, slot_t number, bool 
             writer_set_in_air(s, true);
         more = more && pick_slot(s, f, number, &p);
         if (!locked)
-            pthread_mutex_unlock(&s->locks[number]);
+            lock_table_unlock(&s->locks, number);
         if (!more || f->bytes >= p.piece_bytes)
             flight_finish(s, f, first);
         if (f->bytes >= p.piece_bytes) {

@@ -171,7 +171,7 @@ static enum err prune_some(struct visit *v)
         writer_count_unflushed(s, v->batch);
         atomic_store(&drain_of(s)->batch_unflushed, true);
     }
-    pthread_mutex_unlock(&s->locks[v->number]);
+    lock_table_unlock(&s->locks, v->number);
     batch_clear(v->batch);
     if (writer_must_flush(s))
         writer_check(writer_flush(s));
@@ -240,7 +240,7 @@ static enum err visit_begin(struct visit *v)
         slot_bits_clear(&p->space->hinted, v->number);
     if (is_due)
         row_expiry(&v->row, v->number, slot->hint_ms, (struct slice){0});
-    pthread_mutex_unlock(&v->set->locks[v->number]);
+    lock_table_unlock(&v->set->locks, v->number);
     return is_due ? OK : ERR_NOT_FOUND;
 }
 

@@ -175,7 +175,7 @@ enum err parcels_deliver_all(struct set *s)
         if (!slot_lock_or_give_way(s, number, true)) /* the next call, or the pick of each slot, settles the rest */
             break;
         settle_through(s, number, last);
-        pthread_mutex_unlock(&s->locks[number]);
+        lock_table_unlock(&s->locks, number);
     }
     return OK;
 }

@@ -117,7 +117,7 @@ void settle_aside_of_free_slots(struct set *s)
         a = a->next;
         if (slot_lock_soon(s, slot)) {
             settle_aside(s, slot);
-            pthread_mutex_unlock(&s->locks[slot]);
+            lock_table_unlock(&s->locks, slot);
         }
     }
 }
@@ -162,7 +162,7 @@ void settle_flight(struct set *s, struct flight *f, bool locked)
             settle_part(s, &p);
         } else if (slot_lock_or_give_way(s, p.slot, f->gives_way)) {
             settle_part(s, &p);
-            pthread_mutex_unlock(&s->locks[p.slot]);
+            lock_table_unlock(&s->locks, p.slot);
         } else {
             p = part_at(f, i, k, SIZE_MAX);
             set_aside(s, &p);

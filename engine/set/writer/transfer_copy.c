@@ -109,6 +109,6 @@ enum err transfer_advance(struct set *s, struct transfer *x, enum transfer_locki
     else if (x->target != NULL)
         transfer_switch(s, x);
     if (!locked)
-        pthread_mutex_unlock(&s->locks[x->slot]);
+        lock_table_unlock(&s->locks, x->slot);
     return e;
 }

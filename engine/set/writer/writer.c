@@ -308,9 +308,9 @@ static enum err pass_in_rounds(struct set *s, enum pass_kind kind)
     for (unsigned round = 0; round < LONG_HOLD_ROUNDS && e == OK && !is_complete; round++)
         e = pass_round(s, kind, &is_complete);
     for (unsigned slot; (slot = settle_aside_slot(s)) < SLOTS;) {
-        pthread_mutex_lock(&s->locks[slot]);
+        lock_table_lock(&s->locks, slot);
         settle_aside(s, (slot_t)slot);
-        pthread_mutex_unlock(&s->locks[slot]);
+        lock_table_unlock(&s->locks, slot);
     }
     return e == OK && !is_complete ? pass_held(s, kind, false) : e;
 }

@@ -90,9 +90,9 @@ static bool all_are_complete(void)
     bool complete = true;
 
     for (unsigned i = 0; i < SLOTS && complete; i++) {
-        pthread_mutex_lock(&h->set->locks[i]);
+        lock_table_lock(&h->set->locks, i);
         complete = key_index_is_complete(h->set, &set_space(h->set, 0)->slots[i]);
-        pthread_mutex_unlock(&h->set->locks[i]);
+        lock_table_unlock(&h->set->locks, i);
     }
     return complete;
 }

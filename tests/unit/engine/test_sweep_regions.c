@@ -107,11 +107,11 @@ static size_t pages_in_use(void)
     for (unsigned number = 0; number < SLOTS; number++) {
         const struct table *table = &set_space(h->set, 0)->slots[number].table;
 
-        pthread_mutex_lock(&h->set->locks[number]);
+        lock_table_lock(&h->set->locks, number);
         for (uint32_t i = 0; i < table->capacity; i++)
             if (table_at(table, i) != NULL)
                 count = add_pages(count, table_at(table, i));
-        pthread_mutex_unlock(&h->set->locks[number]);
+        lock_table_unlock(&h->set->locks, number);
     }
     qsort(pages, count, sizeof *pages, by_number);
     for (size_t i = 0; i < count; i++)

@@ -45,13 +45,13 @@ static unsigned old_keys(unsigned states)
     const struct table *table = &set_space(h->set, 0)->slots[number].table;
     unsigned count = 0;
 
-    pthread_mutex_lock(&h->set->locks[number]);
+    lock_table_lock(&h->set->locks, number);
     for (uint32_t i = 0; i < table->capacity; i++) {
         const struct obj *o = table_at(table, i);
 
         count += o != NULL && o->key[3] == 'o' && (o->state & states) != 0;
     }
-    pthread_mutex_unlock(&h->set->locks[number]);
+    lock_table_unlock(&h->set->locks, number);
     return count;
 }
 

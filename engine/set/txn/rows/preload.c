@@ -98,7 +98,7 @@ struct wanted {
 static void lock_slots(struct set *s, struct wanted *w, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        w[i].ours = w[i].locked = pthread_mutex_trylock(&s->locks[w[i].slot]) == 0;
+        w[i].ours = w[i].locked = lock_table_try(&s->locks, w[i].slot);
         for (size_t k = 0; k < i && !w[i].ours; k++)
             w[i].ours = w[k].locked && w[k].slot == w[i].slot;
     }
@@ -164,7 +164,7 @@ void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t co
         load_missing(t, w, count, out);
     for (size_t i = 0; i < count; i++)
         if (w[i].locked)
-            pthread_mutex_unlock(&s->locks[w[i].slot]);
+            lock_table_unlock(&s->locks, w[i].slot);
     txn_evict(t);
 }
 
@@ -257,13 +257,13 @@ void txn_preload_elements(struct txn *t, unsigned db, struct slice key, const st
 
     check(count > 0 && count <= TXN_PRELOAD_MAX && t->locks.slot_count == 0);
     out->named += count;
-    if (atomic_load(&s->replaying) != 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
+    if (atomic_load(&s->replaying) != 0 || !lock_table_try(&s->locks, number))
         return;
     txn_select(t, db);
     if (t->space != NULL && !atomic_load(&s->modes.hidden[number]) && preload_key(t, number, key, STORE_DISK_ONCE, &o, out) == OK &&
         has_cold_elements(o))
         load_elements(t, o, list, list_unknown(o, names, count, 1, list), out);
-    pthread_mutex_unlock(&s->locks[number]);
+    lock_table_unlock(&s->locks, number);
     txn_evict(t);
 }
 
