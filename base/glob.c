@@ -3,6 +3,8 @@
  */
 #include "base/glob.h"
 
+#include "base/hash.h"
+
 #include <ctype.h>
 
 static int fold(int c, bool ignore_case)
@@ -90,4 +92,18 @@ bool glob_match(struct slice pattern, struct slice text, bool ignore_case)
     while (p < pattern.size && pattern.data[p] == '*')
         p++;
     return p == pattern.size;
+}
+
+unsigned glob_slot(struct slice pattern)
+{
+    const uint8_t *open, *close;
+    size_t plain = 0; /* bytes that every matching key begins with */
+
+    while (plain < pattern.size && memchr("*?[\\", pattern.data[plain], 4) == NULL)
+        plain++;
+    if (plain == pattern.size)
+        return hash_slot(pattern);
+    open = memchr(pattern.data, '{', plain);
+    close = open != NULL ? memchr(open, '}', plain - (size_t)(open - pattern.data)) : NULL;
+    return close != NULL && close > open + 1 ? hash_slot(pattern) : SLOTS;
 }

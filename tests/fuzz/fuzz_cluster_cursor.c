@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct slice pattern = slice_of(data, size / 2), key = slice_of(data + size / 2, size - size / 2);
-    unsigned slot = cluster_cursor_slot_of(pattern);
+    unsigned slot = glob_slot(pattern);
     char text[CLUSTER_CURSOR_TEXT_MAX];
     struct cluster_cursor cursor, again;
 

@@ -105,7 +105,8 @@ FENCES = [
     Fence("engine/store", "the headers of engine/store/rocksdb", r'"engine/store/rocksdb/'),
     # The layers of the working set share these headers, so they cannot be private to one of them.
     Fence("engine/set", "the headers with the state of the working set",
-          r'"engine/set/(object/obj_state|txn/internal|maintain/(lru|sample|repair_revived)|slot/(?!journal|keyspace|long_hold|watches)\w+|'
+          r'"engine/set/(object/obj_state|txn/internal|maintain/(lru|sample|repair_revived)|'
+          r'slot/(?!journal|keyspace|long_hold|scan|watches)\w+|'
           r'cache/(?!maxdata|memory)\w+|writer/(?!durable)\w+)\.h"'),
 ]
 

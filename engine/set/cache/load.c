@@ -131,6 +131,8 @@ void obj_forget(struct set *s, struct slot *slot, struct obj *o)
         slot->live--;
     else if (slot->index != NULL)
         key_index_deleted(slot);
+    if (!(o->state & STATE_TOMB) && o->hash < slot->cold_hash_min)
+        slot->cold_hash_min = o->hash;
     table_remove(&slot->table, o);
     obj_drop_elements(s, o);
     if (obj_charged(o) != 0) {
@@ -157,7 +159,7 @@ void set_forget_slot(struct set *s, struct slot *slot)
         obj_free(o);
     }
     table_free(&slot->table);
-    slot->live = 0;
+    slot->live = slot->cold_hash_min = 0;
     slot->next_expire_ms = slot->cold_expire_ms = 0;
     key_index_drop(s, slot);
     slot->cold_s = 0;

@@ -159,6 +159,11 @@ void table_remove(struct table *t, const struct obj *o)
         resize(t, t->capacity / 2);
 }
 
+void table_revive(struct table *t, const struct obj *o)
+{
+    t->cells[index_of(t, o)] &= ~TABLE_CELL_TOMB;
+}
+
 void table_free(struct table *t)
 {
     free(t->cells);

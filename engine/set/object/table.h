@@ -8,6 +8,9 @@
 
 #include "engine/set/object/obj.h"
 
+/* A scan sets this bit in the cell of a tombstone, so that later scans need not read the object. */
+#define TABLE_CELL_TOMB UINT64_C(1)
+
 struct table {
     uint64_t *cells;   /* the upper 16 bits of the hash over the low 48 bits of the pointer; 0: empty */
     uint64_t *marks;   /* a bit for each cell; NULL until the first is set */
@@ -18,12 +21,13 @@ struct table {
 struct obj *table_find(const struct table *t, uint32_t hash, struct slice key);
 void table_add(struct table *t, struct obj *o);          /* must not be there */
 void table_remove(struct table *t, const struct obj *o); /* must be there, without a mark */
+void table_revive(struct table *t, const struct obj *o); /* must be called when it stops being a tombstone */
 void table_free(struct table *t);                        /* not the objects */
 
 /* NULL: the cell is empty. Adding and removing moves objects to other cells. */
 static inline struct obj *table_at(const struct table *t, uint32_t i)
 {
-    return (struct obj *)(uintptr_t)(t->cells[i] & UINT64_C(0xffffffffffff));
+    return (struct obj *)(uintptr_t)(t->cells[i] & UINT64_C(0xffffffffffff) & ~TABLE_CELL_TOMB);
 }
 
 /* The object must be there. Its mark moves with it. */

@@ -44,7 +44,8 @@ void set_count(struct set *s, struct space *space, slot_t number, int64_t keys, 
 {
     struct slot *slot = &space->slots[number];
 
-    slot_add_keys(slot, keys);
+    space_add_keys(space, number, keys);
+    slot->cold_hash_min = 0; /* keys may have reached the store without passing through the table */
     slot->expires += (uint64_t)expires;
     atomic_fetch_add_explicit(&space->keys, (uint64_t)keys, memory_order_relaxed);
     if (expires != 0)
@@ -220,6 +221,7 @@ enum err counts_load(struct set *s, unsigned db)
         memcpy(words, value.data, sizeof words);
         slot = &space->slots[number];
         slot->keys = words[0];
+        slot_bits_set(&space->populated, (slot_t)number);
         slot->expires = words[1];
         slot->counts_at = words[2];
         if (may_expire(s, (int64_t)slot->keys, (int64_t)slot->expires)) {

@@ -71,6 +71,7 @@ void space_empty(struct space *space)
     check(madvise(space->slots, SLOTS_BYTES, MADV_DONTNEED) == 0);
     for (unsigned i = 0; i < SLOTS / 64; i++) {
         atomic_store(&space->changed.words[i], 0);
+        atomic_store(&space->populated.words[i], 0);
         atomic_store(&space->loaded.words[i], 0);
         atomic_store(&space->indexed.words[i], 0);
     }

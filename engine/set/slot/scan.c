@@ -8,14 +8,19 @@
  *
  * A table is not in that order, so each page reads all of its cells. A walk therefore takes a large slot in about PAGES_MAX pages, however
  * few keys it asks for; else its time would grow with the square of the keys.
+ *
+ * Clients often scan from cursor 0, delete what they get, and begin again. Such a page must not pay for the keys deleted so far: it enters
+ * the store at the slot's cold_hash_min, and tells tombstones in memory by their cells.
  */
-#include "engine/set/slot/shared.h"
+#include "engine/set/slot/scan.h"
 
 #include "base/alloc.h"
+#include "base/glob.h"
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/object/grow.h"
+#include "engine/set/slot/shared.h"
 
 #include <stdlib.h>
 
@@ -23,6 +28,7 @@ enum {
     CURSOR_HASH_BITS = 17,
     CURSOR_REST = (1 << (32 - CURSOR_HASH_BITS)) - 1,
     PAGES_MAX = 512,
+    FRONT_HASHES = UINT32_MAX / PAGES_MAX * 4, /* a short first page ends before this hash, unless the first keys were deleted */
     ORDERED_PAGE_KEYS = 1 << 16, /* these two apply to one call that lists a whole slot */
     ORDERED_PAGES_MAX = 16,
     PAGE_BYTES_MAX = 4 << 20, /* of the copies that a page makes of keys in the store */
@@ -70,13 +76,15 @@ enum err slot_rows_open(struct set *s, struct space *space, slot_t number, enum 
 static enum err page_store(struct set *s, struct space *space, slot_t number, uint32_t from, size_t count,
                            struct page *p)
 {
+    struct slot *slot = &space->slots[number];
+    bool is_first = from <= slot->cold_hash_min; /* no cold key lies before the cursor */
     struct buf first = {0};
     struct cursor *c = NULL;
     size_t bytes = 0;
     enum err e;
 
     TRY(slot_rows_open(s, space, number, ROW_KEY, STORE_DISK, &c));
-    row_key(&first, number, from, (struct slice){0});
+    row_key(&first, number, is_first ? slot->cold_hash_min : from, (struct slice){0});
     for (cursor_seek(c, buf_slice(&first)); cursor_valid(c); cursor_next(c)) {
         struct row row;
         struct record r;
@@ -84,10 +92,13 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
 
         if ((e = row_parse(cursor_key(c), &row)) != OK || (e = record_decode(cursor_value(c), &r)) != OK)
             goto done;
+        if (is_first)
+            slot->cold_hash_min = row.hash;
         if (row.hash > p->last_hash)
             goto done;
-        if (table_find(&space->slots[number].table, row.hash, row.name) != NULL)
+        if (table_find(&slot->table, row.hash, row.name) != NULL)
             continue;
+        is_first = false;
         o = obj_new(row.hash, row.name, 0);
         o->type = r.type;
         o->form = r.form;
@@ -114,16 +125,22 @@ static int by_hash(const void *a, const void *b)
 }
 
 /*
- * A cell carries the upper half of its object's hash: most objects that a page does not want are not looked at. The range comes first
- * and is one comparison, since the processor can predict that and not whether a cell is empty.
+ * A cell carries the upper half of its object's hash: most objects that a page does not want are not looked at. It takes one
+ * comparison, since the processor cannot predict whether a cell is empty or a tombstone.
  */
 static bool cell_wanted(const struct table *t, uint32_t i, uint32_t from, uint32_t last)
 {
-    return (uint32_t)(t->cells[i] >> 48) - (from >> 16) <= (last >> 16) - (from >> 16) && t->cells[i] != 0;
+    uint64_t cell = t->cells[i], unwanted = (cell & TABLE_CELL_TOMB) | (cell == 0);
+
+    return (cell >> 48 | unwanted << 16) - (from >> 16) <= (last >> 16) - (from >> 16);
 }
 
-static bool is_live(const struct obj *o, uint32_t from, uint32_t last)
+static bool is_live(struct table *t, uint32_t i, uint32_t from, uint32_t last)
 {
+    const struct obj *o = table_at(t, i);
+
+    if (o->state & STATE_TOMB)
+        t->cells[i] |= TABLE_CELL_TOMB;
     return !(o->state & STATE_TOMB) && o->hash >= from && o->hash <= last;
 }
 
@@ -156,7 +173,7 @@ static void heap_add(uint32_t *heap, size_t count, uint32_t hash)
 
 /* The count-th smallest hash in memory from `from` on, and those like it; UINT32_MAX if there are not more: where a page ends. One
  * walk over the cells, without sorting what is not given. */
-static uint32_t page_end(const struct table *t, uint32_t from, size_t count)
+static uint32_t page_end(struct table *t, uint32_t from, size_t count)
 {
     uint32_t end = UINT32_MAX, *heap;
     size_t size = 0;
@@ -172,7 +189,7 @@ static uint32_t page_end(const struct table *t, uint32_t from, size_t count)
         if (!cell_wanted(t, i, from, end))
             continue;
         o = table_at(t, i);
-        if (!is_live(o, from, UINT32_MAX))
+        if (!is_live(t, i, from, UINT32_MAX))
             continue;
         if (size < count) {
             heap_add(heap, size++, o->hash);
@@ -187,16 +204,31 @@ static uint32_t page_end(const struct table *t, uint32_t from, size_t count)
     return more ? end | CURSOR_REST : UINT32_MAX;
 }
 
+/*
+ * Raises *count to the size of a page of this table, and returns page_end. A slot's first page keeps the requested size, since it may
+ * complete a page that began in an earlier slot. That ends when the slot is being emptied from the front, where every page is the first.
+ */
+static uint32_t page_size(struct table *t, uint32_t from, size_t *count)
+{
+    size_t least = t->used / PAGES_MAX;
+    uint32_t end;
+
+    if (*count < least && from == 0 && (end = page_end(t, from, *count)) < FRONT_HASHES)
+        return end;
+    *count = *count < least ? least : *count;
+    return page_end(t, from, *count);
+}
+
 static enum err page_read(struct set *s, struct space *space, slot_t number, uint32_t from, size_t count, struct page *p)
 {
     struct slot *slot = &space->slots[number];
     bool complete = slot->live == slot->keys;
 
-    p->last_hash = page_end(&slot->table, from, count);
+    p->last_hash = slot->live > 0 ? page_size(&slot->table, from, &count) : UINT32_MAX;
     if (!complete)
         TRY(page_store(s, space, number, from, count, p));
-    for (uint32_t i = 0; i < slot->table.capacity; i++)
-        if (cell_wanted(&slot->table, i, from, p->last_hash) && is_live(table_at(&slot->table, i), from, p->last_hash))
+    for (uint32_t i = 0; i < slot->table.capacity && slot->live > 0; i++)
+        if (cell_wanted(&slot->table, i, from, p->last_hash) && is_live(&slot->table, i, from, p->last_hash))
             page_add(p, table_at(&slot->table, i), false);
     if (p->count > 0 && !p->keys[p->count - 1].owned) /* the store's keys alone are sorted already */
         qsort(p->keys, p->count, sizeof *p->keys, by_hash);
@@ -208,72 +240,102 @@ static bool has_expired(const struct obj *o, msec_t now_ms)
     return o->expire_ms != 0 && o->expire_ms <= now_ms;
 }
 
-/* A slot's first page keeps the requested size: it may complete a page that began in an earlier slot. */
-static size_t page_keys(const struct slot *slot, uint32_t from, size_t count)
-{
-    size_t least = slot->table.used / PAGES_MAX;
-
-    return from != 0 && count < least ? least : count;
-}
-
 uint64_t set_scan_cursor_of(struct slice key)
 {
     return (uint64_t)hash_slot(key) << CURSOR_HASH_BITS | hash_name(key) >> (32 - CURSOR_HASH_BITS);
 }
 
+struct scan {
+    struct set *set;
+    const struct scan_request *request;
+    size_t given;
+    unsigned slot;
+    uint32_t from; /* the hash at which it goes on in that slot */
+};
+
+/* Gives one page of the slot, which is locked. scan->from becomes 0 at the slot's end. */
+static enum err give_page(struct scan *scan, struct space *space)
+{
+    const struct scan_request *r = scan->request;
+    struct page p = {0};
+    enum err e = page_read(scan->set, space, (slot_t)scan->slot, scan->from, r->count - scan->given, &p);
+
+    for (size_t i = 0; e == OK && i < p.count; i++) {
+        if (has_expired(p.keys[i].o, r->now_ms))
+            continue;
+        r->each(r->context, p.keys[i].o);
+        scan->given++;
+    }
+    scan->from = p.last_hash + 1;
+    page_fini(&p);
+    return e;
+}
+
+/*
+ * Gives a page of the locked slot if there is room for it, and moves on if the slot has no further keys.
+ *
+ * A transaction may empty a slot and fill it again, and no scan may pass over the slot meanwhile. So a bit of `populated` is cleared only
+ * here or by a flush, and is read only with a slot locked. A transaction that scans or flushes holds all slots.
+ */
+static enum err scan_step(struct scan *scan)
+{
+    struct space *space = set_space(scan->set, scan->request->db); /* under the lock: who waited for a SWAPDB walks the other one */
+
+    if (space != NULL && space->slots[scan->slot].keys == 0) {
+        slot_bits_clear(&space->populated, (slot_t)scan->slot);
+    } else if (space != NULL && !atomic_load(&scan->set->modes.hidden[scan->slot])) {
+        if (scan->given >= scan->request->count)
+            return OK;
+        TRY(give_page(scan, space));
+        if (scan->from != 0)
+            return OK;
+    }
+    scan->from = 0;
+    scan->slot = space != NULL ? slot_bits_next(&space->populated, scan->slot + 1) : SLOTS;
+    return OK;
+}
+
+enum err scan_matching(struct set *s, const struct scan_request *r, uint64_t cursor, uint64_t *next)
+{
+    unsigned only = r->pattern.data != NULL ? glob_slot(r->pattern) : SLOTS, end = only < SLOTS ? only + 1 : SLOTS;
+    struct scan scan = {.set = s, .request = r, .slot = end};
+
+    if (only < SLOTS && cursor >> CURSOR_HASH_BITS < only)
+        cursor = (uint64_t)only << CURSOR_HASH_BITS;
+    if (cursor >> CURSOR_HASH_BITS < end && set_space(s, r->db) != NULL)
+        scan.slot = (unsigned)(cursor >> CURSOR_HASH_BITS);
+    scan.from = (uint32_t)(cursor << (32 - CURSOR_HASH_BITS));
+    for (unsigned visited = SLOTS; scan.slot < end && scan.slot != visited;) {
+        enum err e;
+
+        visited = scan.slot;
+        slot_visit(s, (slot_t)visited);
+        e = scan_step(&scan);
+        slot_leave(s, (slot_t)visited);
+        TRY(e);
+    }
+    *next = scan.slot < end ? (uint64_t)scan.slot << CURSOR_HASH_BITS | scan.from >> (32 - CURSOR_HASH_BITS) : 0;
+    return OK;
+}
+
 enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, size_t count, msec_t now_ms, set_each *each,
                   void *context, uint64_t *next)
 {
-    uint64_t number = only < SLOTS ? only : cursor >> CURSOR_HASH_BITS;
-    uint32_t from = (uint32_t)(only < SLOTS ? cursor : cursor << (32 - CURSOR_HASH_BITS));
-    size_t given = 0;
+    const struct scan_request request = {.db = db, .count = count, .now_ms = now_ms, .context = context, .each = each};
+    struct scan scan = {.set = s, .request = &request, .slot = only, .from = (uint32_t)cursor};
+    struct space *space;
+    enum err e = OK;
 
     *next = 0;
+    if (only >= SLOTS)
+        return scan_matching(s, &request, cursor, next);
     if (set_space(s, db) == NULL)
         return OK;
-    for (; number < SLOTS && given < count; from = 0, number++) {
-        struct page p = {.last_hash = UINT32_MAX};
-        struct space *space;
-        enum err e = OK;
-
-        slot_visit(s, (slot_t)number);
-        space = set_space(s, db); /* under the lock: who waited for a SWAPDB walks the other one */
-        if (space != NULL && space->slots[number].keys > 0 && (only < SLOTS || !atomic_load(&s->modes.hidden[number])))
-            e = page_read(s, space, (slot_t)number, from, page_keys(&space->slots[number], from, count - given), &p);
-        for (size_t i = 0; e == OK && i < p.count; i++) {
-            if (has_expired(p.keys[i].o, now_ms))
-                continue;
-            each(context, p.keys[i].o);
-            given++;
-        }
-        slot_leave(s, (slot_t)number);
-        page_fini(&p);
-        if (e != OK)
-            return e;
-        if (only < SLOTS) {
-            *next = p.last_hash == UINT32_MAX ? 0 : p.last_hash + 1;
-            return OK;
-        }
-        if (p.last_hash != UINT32_MAX) {
-            *next = (number << CURSOR_HASH_BITS) + (p.last_hash >> (32 - CURSOR_HASH_BITS)) + 1;
-            return OK;
-        }
-    }
-    while (number < SLOTS) { /* an empty tail needs no further page */
-        struct space *space;
-        bool empty;
-
-        slot_visit(s, (slot_t)number);
-        space = set_space(s, db);
-        empty = space == NULL || space->slots[number].keys == 0 || atomic_load(&s->modes.hidden[number]);
-        slot_leave(s, (slot_t)number);
-        if (!empty)
-            break;
-        number++;
-    }
-    if (number < SLOTS)
-        *next = number << CURSOR_HASH_BITS;
-    return OK;
+    slot_visit(s, (slot_t)only);
+    if ((space = set_space(s, db)) != NULL && space->slots[only].keys > 0 && (e = give_page(&scan, space)) == OK)
+        *next = scan.from;
+    slot_leave(s, (slot_t)only);
+    return e;
 }
 
 /* ---- Any keys ---- */

@@ -32,6 +32,7 @@ struct slot { /* Ordinary commands use only the first cache line, up to `hand` *
     lsn_t renamed_before;          /* in replay: every rename into it that the store has lies before; 0: not read yet (rename.c) */
     msec_t field_hint_ms;          /* the latest hint at which eviction has found a hash field instead of a key (sample.c) */
     _Atomic uint32_t hint_count;   /* an estimate of its expiry hints in the store; it needs no lock (hint_pruner.c) */
+    uint32_t cold_hash_min;        /* every key in the store with a smaller hash is also in the table (scan.c) */
     bool hints_unchanged;          /* no hint was added since the pruner set this */
     uint8_t crowding;              /* of its keys in the store, for RANDOMKEY (draw.h) */
 };
@@ -89,6 +90,7 @@ struct space {          /* One logical database */
     lsn_t counts_at;            /* as that of its slots: the counts hold all through it. Changed with the world stopped */
     _Atomic msec_t expire_ms;   /* nothing of any slot expires before; 0: nothing expires */
     struct slot_bits changed;   /* slots with something that is not in the store: dirty objects, unsaved counts */
+    struct slot_bits populated; /* slots that may have keys; scans clear the bits of empty ones (scan.c) */
     struct slot_bits loaded;    /* slots with objects or hints in memory */
     struct slot_bits indexed;   /* slots that have had an index of cold keys */
     struct slot_bits hinted;    /* slots whose hint_count may be above 0 */
@@ -100,6 +102,13 @@ struct space {          /* One logical database */
     atomic_uint_fast64_t replayed_deletions; /* of keys whose size replay did not know */
     _Atomic msec_t average_ttl_ms;           /* of keys with an expiry; what the keeper saw; 0: nothing yet */
 };
+
+/* With the slot locked. */
+static inline void space_add_keys(struct space *space, slot_t number, int64_t keys)
+{
+    slot_add_keys(&space->slots[number], keys);
+    slot_bits_set(&space->populated, number);
+}
 
 /* With the slot locked: something in it is not in the store. */
 static inline void slot_changed(struct space *space, slot_t number)

@@ -75,6 +75,7 @@ struct obj *txn_create(struct txn *t, struct slice key, enum obj_type type)
     if (o != NULL) {
         check(o->state & STATE_TOMB);
         o->state &= ~STATE_TOMB;
+        table_revive(&slot->table, o);
     } else {
         o = obj_new(hash, key, t->size_hint);
         o->slot = number;

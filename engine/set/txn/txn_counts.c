@@ -16,7 +16,7 @@ void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int 
     }
     if (t->changes.unshown.space != space)
         txn_show_counts(t);
-    slot_add_keys(&space->slots[number], keys);
+    space_add_keys(space, number, keys);
     space->slots[number].expires += (uint64_t)(int64_t)expires;
     t->changes.unshown.space = space;
     t->changes.unshown.keys += keys;

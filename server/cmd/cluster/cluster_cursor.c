@@ -55,17 +55,3 @@ bool cluster_cursor_parse(struct slice text, struct cluster_cursor *out)
     *out = (struct cluster_cursor){hash_slot(text), position};
     return true;
 }
-
-unsigned cluster_cursor_slot_of(struct slice pattern)
-{
-    const uint8_t *open, *close;
-    size_t plain = 0; /* bytes that every matching key begins with */
-
-    while (plain < pattern.size && memchr("*?[\\", pattern.data[plain], 4) == NULL)
-        plain++;
-    if (plain == pattern.size)
-        return hash_slot(pattern);
-    open = memchr(pattern.data, '{', plain);
-    close = open != NULL ? memchr(open, '}', plain - (size_t)(open - pattern.data)) : NULL;
-    return close != NULL && close > open + 1 ? hash_slot(pattern) : SLOTS;
-}

@@ -23,7 +23,4 @@ bool cluster_cursor_parse(struct slice text, struct cluster_cursor *out);
 /* The result borrows from `text`. */
 struct slice cluster_cursor_format(struct cluster_cursor cursor, char text[CLUSTER_CURSOR_TEXT_MAX]);
 
-/* The slot of all keys that a glob pattern matches; SLOTS if they may be in several. */
-unsigned cluster_cursor_slot_of(struct slice pattern);
-
 #endif

@@ -1,6 +1,7 @@
 /*
  * cmd_clusterscan.c - the keys of the whole cluster, slot by slot. The cursor leads the client to the node of the next one.
  */
+#include "base/glob.h"
 #include "cluster/routing.h"
 #include "engine/set/set.h"
 #include "server/cluster/cluster_service.h"
@@ -58,7 +59,7 @@ static enum err clusterscan(struct call *c) /* CLUSTERSCAN cursor [MATCH pattern
         return reply_error(c, "ERR Cursor slot mismatch with SLOT argument");
     if (p.slot != SLOTS)
         first = last = (unsigned)p.slot;
-    matching = p.pattern.data != NULL ? cluster_cursor_slot_of(p.pattern) : SLOTS;
+    matching = p.pattern.data != NULL ? glob_slot(p.pattern) : SLOTS;
     if (matching != SLOTS) {
         first = matching > first ? matching : first;
         last = matching < last ? matching : last;

@@ -10,6 +10,7 @@
 #include "base/glob.h"
 #include "base/log.h"
 #include "engine/set/set.h"
+#include "engine/set/slot/scan.h"
 #include "engine/set/slot/journal.h"
 #include "server/acl/acl.h"
 #include "server/client/clients.h"
@@ -59,12 +60,12 @@ static enum err keys(struct call *c) /* KEYS pattern */
 {
     struct listing l = {c, c->argv[1], slice_equal(c->argv[1], SLICE_LITERAL("*")), 0};
     size_t mark = reply_mark(c), at = reply_defer(c);
-    msec_t now_ms = execute_now(c->executor);
+    const struct scan_request request = {.db = session_db(c->session), .pattern = l.pattern, .count = KEYS_PAGE,
+                                         .now_ms = execute_now(c->executor), .context = &l, .each = list_key};
     uint64_t cursor = 0;
 
     do {
-        enum err e = set_scan(node_set(c->node), session_db(c->session), SLOTS, cursor, KEYS_PAGE, now_ms, list_key, &l,
-                              &cursor);
+        enum err e = scan_matching(node_set(c->node), &request, cursor, &cursor);
 
         if (e != OK)
             return reply_take_back(c, mark, e);

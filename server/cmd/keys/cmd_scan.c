@@ -9,6 +9,7 @@
 
 #include "base/num.h"
 #include "engine/set/set.h"
+#include "engine/set/slot/scan.h"
 #include "engine/type/common/element_scan.h"
 #include "server/cmd/common/scan_page.h"
 #include "server/node/node.h"
@@ -114,14 +115,16 @@ static enum err scan(struct call *c) /* SCAN cursor [MATCH pattern] [COUNT count
 {
     uint64_t cursor, next;
     struct scan_page p;
+    struct scan_request request = {.db = session_db(c->session), .context = &p, .each = scan_page_key}; /* expired keys come too */
     enum err e;
 
     if (!cursor_parse(c->argv[1], &cursor))
         return reply_error(c, "ERR invalid cursor");
     TRY(scan_page_begin(c, 2, SCAN_TAKES_TYPE, &p));
     p.now_ms = execute_now(c->executor);
-    /* 0: expired keys come too */
-    e = set_scan(node_set(c->node), session_db(c->session), SLOTS, cursor, p.count, 0, scan_page_key, &p, &next);
+    request.pattern = p.pattern;
+    request.count = p.count;
+    e = scan_matching(node_set(c->node), &request, cursor, &next);
     if (e == OK)
         e = expired_remove(&p);
     buf_free(&p.expired);

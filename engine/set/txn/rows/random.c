@@ -258,10 +258,10 @@ static enum err key_of_slot(struct set *set, struct space *space, slot_t number,
 /* The slot of the key with that rank among all keys; the last slot if keys have gone meanwhile. `locks` waits for open transactions. */
 static slot_t slot_of_rank(struct set *s, unsigned db, uint64_t rank, bool locks)
 {
-    const struct space *space = set_space(s, db);
+    struct space *space = set_space(s, db);
     unsigned number = 0;
 
-    for (; space != NULL && number < SLOTS - 1; number++) {
+    for (; space != NULL && (number = slot_bits_next(&space->populated, number)) < SLOTS; number++) {
         uint64_t here;
 
         if (atomic_load(&s->modes.hidden[number]))
@@ -271,7 +271,7 @@ static slot_t slot_of_rank(struct set *s, unsigned db, uint64_t rank, bool locks
             break;
         rank -= here;
     }
-    return (slot_t)number;
+    return (slot_t)(number < SLOTS ? number : SLOTS - 1);
 }
 
 enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf *key)
