@@ -68,11 +68,13 @@ room(engine_set
         txn/txn_databases.c
         txn/wave.c
         txn/work_budget.c
+        txn/rows/fetch.c
         txn/rows/ordered_walk.c
         txn/rows/preload.c
         txn/rows/random.c
         txn/rows/ranks.c
         txn/rows/rows.c
+        txn/rows/shift.c
         txn/rows/sorted_walk.c
         txn/rows/walks.c
         txn/rows/windows.c

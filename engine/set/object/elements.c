@@ -151,6 +151,21 @@ static void grow(struct elements *e)
     free(old.cells);
 }
 
+void elements_compact(struct elements *e)
+{
+    while (e->segment_count > 1 && e->count < (size_t)e->segment_count * SEGMENT_FILL / 3) {
+        struct segment last = e->segments[--e->segment_count], *low = &e->segments[e->segment_count & (e->segment_mask >> 1)];
+
+        if (e->segment_count == (e->segment_mask >> 1) + 1)
+            e->segment_mask >>= 1;
+        for (uint32_t i = 0; i < last.capacity; i++)
+            if (last.cells[i] != 0)
+                segment_add(e, low, element_of_cell(last.cells[i]));
+        e->bytes -= last.capacity * sizeof *last.cells;
+        free(last.cells);
+    }
+}
+
 static void table_insert(struct elements *e, struct element *el)
 {
     segment_add(e, segment_of(e, el->hash), el);
@@ -180,7 +195,7 @@ static void table_take_out(struct elements *e, const struct element *el)
         elements_shrink(e, s);
 }
 
-struct element *elements_find(const struct elements *e, uint32_t hash, struct slice name)
+static inline __attribute__((always_inline)) uint64_t *cell_find(const struct elements *e, uint32_t hash, struct slice name)
 {
     const struct segment *s = segment_of(e, hash);
     uint32_t mask = s->capacity - 1;
@@ -197,9 +212,31 @@ struct element *elements_find(const struct elements *e, uint32_t hash, struct sl
             struct element *el = element_of_cell(cell);
 
             if (el->hash == hash && el->name_size == name.size && memcmp(el->bytes, name.data, name.size) == 0)
-                return el;
+                return &s->cells[i];
         }
     }
+}
+
+struct element *elements_find(const struct elements *e, uint32_t hash, struct slice name)
+{
+    const uint64_t *cell = cell_find(e, hash, name);
+
+    return cell != NULL ? element_of_cell(*cell) : NULL;
+}
+
+static uint64_t *cell_at(const struct elements *e, uint64_t index)
+{
+    uint8_t name[sizeof index];
+    uint32_t hash = elements_index(index, name);
+
+    return cell_find(e, hash, slice_of(name, sizeof name));
+}
+
+struct element *elements_at(const struct elements *e, uint64_t index)
+{
+    const uint64_t *cell = cell_at(e, index);
+
+    return cell != NULL ? element_of_cell(*cell) : NULL;
 }
 
 /* ---- Life ---- */
@@ -517,6 +554,50 @@ void elements_remove(struct elements *e, uint32_t hash, struct slice name, const
     el = element_new(e, hash, name, (struct slice){0});
     el->tomb = 1;
     change(e, before, el, old);
+}
+
+/* Makes an element of a list active, and returns its cell. NULL: there is no such element. */
+static uint64_t *cell_activate(struct elements *e, uint64_t index)
+{
+    uint64_t *cell = cell_at(e, index);
+    struct element *el = cell != NULL ? element_of_cell(*cell) : NULL;
+
+    if (el == NULL || el->tomb)
+        return NULL;
+    if (clean(e, el)) {
+        el->sure = 0;
+        change_add(e, el);
+    } else if (!active(e, el)) {
+        change(e, el, element_new(e, el->hash, element_name(el), element_value(el)), NULL);
+    }
+    return cell;
+}
+
+/* Two elements exchange all that belongs to their indexes: cell, name, hash, and whether the store may have the row. */
+bool elements_shift(struct elements *e, uint64_t from, uint64_t to, int64_t by)
+{
+    uint64_t *source = NULL;
+
+    e->changed++;
+    for (uint64_t i = 0; i < to - from; i++) {
+        uint64_t index = by < 0 ? from + i : to - 1 - i;
+        uint64_t *target = i > 0 && (by == 1 || by == -1) ? source : cell_activate(e, index + (uint64_t)by);
+        struct element *moved, *displaced;
+        uint8_t sure;
+
+        if (target == NULL || (source = cell_activate(e, index)) == NULL)
+            return false;
+        moved = element_of_cell(*source);
+        displaced = element_of_cell(*target);
+        sure = moved->sure;
+        moved->sure = displaced->sure;
+        displaced->sure = sure;
+        moved->hash = elements_index(index + (uint64_t)by, moved->bytes);
+        displaced->hash = elements_index(index, displaced->bytes);
+        *target = cell_new(moved);
+        *source = cell_new(displaced);
+    }
+    return true;
 }
 
 void elements_note(struct elements *e, struct element *el, struct slice value)

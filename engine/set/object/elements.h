@@ -94,7 +94,8 @@ struct elements {
     uint8_t rows;             /* enum elements_rows */
     uint8_t crowding;         /* of the rows in the store, for random draws (draw.h) */
     uint64_t rank_cost;       /* of the ranks and ranges that the store was asked for, in rows read */
-    uint64_t draw_cost;       /* of those draws, in rows read */
+    uint64_t read_cost;       /* of draws and searches in the store, in rows read (fetch.c) */
+    uint64_t fetched_below;   /* all elements with a smaller hash, or index in a list, are here (fetch.c) */
     uint32_t generation, landed;
     struct element **changes;
     size_t change_count, change_capacity;
@@ -177,6 +178,13 @@ static inline void element_prefetch(const struct element *el)
 void elements_put(struct elements *e, uint32_t hash, struct slice name, struct slice value, const double *old);
 void elements_remove(struct elements *e, uint32_t hash, struct slice name, const double *old);
 
+/* Lists: as elements_find; and as shift_rows, where false means that a row is missing. */
+struct element *elements_at(const struct elements *e, uint64_t index);
+bool elements_shift(struct elements *e, uint64_t from, uint64_t to, int64_t by);
+
+/* Gives up the segments that a table no longer needs after many removals. No walk over the table may be open. */
+void elements_compact(struct elements *e);
+
 /* Another value of the same size for an element that is no tomb: no change, so that it reaches the store with the next one only. */
 void elements_note(struct elements *e, struct element *el, struct slice value);
 
@@ -243,7 +251,16 @@ static inline struct element *element_of_cell(uint64_t cell)
 }
 
 /* How the names of list elements are kept: 8 bytes, most significant first; and their hash. */
-uint32_t elements_index(uint64_t index, uint8_t name[8]);
+static inline uint32_t elements_index(uint64_t index, uint8_t name[8])
+{
+    enum { NEAR_BITS = 5 }; /* so many neighbours */
+    uint32_t mixed = (uint32_t)((index >> NEAR_BITS) * UINT64_C(0x9E3779B97F4A7C15) >> 32);
+    uint64_t big_endian = __builtin_bswap64(index);
+
+    memcpy(name, &big_endian, sizeof big_endian);
+    /* Neighbours meet in one segment, in cells side by side: lists are written and read in order. */
+    return mixed ^ (uint32_t)(index << ELEMENTS_PLACE_BIT);
+}
 uint64_t elements_index_of(struct slice name);
 
 /* The rows of a changed element: itself always; in sorted sets the row of its old score goes, that of its score comes. */

@@ -32,6 +32,7 @@ static void trim_segment(struct elements *e, const struct segment *s, enum eleme
 
         if (el != NULL && element_is_given_up(e, el, victims)) {
             e->complete = e->complete && el->tomb;
+            e->fetched_below = el->tomb ? e->fetched_below : 0;
             elements_forget(e, el); /* may move another into this cell */
         } else {
             i++;

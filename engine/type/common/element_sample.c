@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "engine/set/object/draw.h"
+#include "engine/set/txn/rows/fetch.h"
 #include "engine/set/txn/rows/random.h"
 #include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
@@ -60,13 +61,29 @@ static enum err random_packed(struct txn *t, struct obj *o, struct slice *name, 
     return OK;
 }
 
-enum err element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value)
+/* A draw that was given up when it met the disk would favour what is cached, so draws from the store need a thread that may wait. */
+static enum err prepare_draws(struct txn *t, struct obj *o, uint64_t count)
+{
+    if (o->form != OBJ_BIG || txn_in_memory(o))
+        return OK;
+    TRY(work_check(t, WORK_ROW, WORK_UNBOUNDED));
+    fetch_step(t, o, count < obj_count(o) / WALK_SHARE_STORE ? count * WALK_SHARE_STORE : obj_count(o));
+    return OK;
+}
+
+static enum err draw_one(struct txn *t, struct obj *o, struct slice *name, struct slice *value)
 {
     check(obj_count(o) > 0);
     if (o->form != OBJ_BIG)
         return random_packed(t, o, name, value);
     TRY(txn_element_random(t, o, name, value));
     return !hash_is_timed(o) || element_shown(t, o, value) ? OK : ERR_NOT_FOUND;
+}
+
+enum err element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value)
+{
+    TRY(prepare_draws(t, o, 1));
+    return draw_one(t, o, name, value);
 }
 
 /* ---- Many ---- */
@@ -228,7 +245,7 @@ static enum err pick_by_draws(struct txn *t, struct obj *o, uint64_t count, bool
 
         e = element_list_check(t, l);
         if (e == OK)
-            e = element_random(t, o, &name, &value);
+            e = draw_one(t, o, &name, &value);
         if (e == OK)
             pick(&p, name, value);
     }
@@ -248,12 +265,12 @@ enum err element_sample(struct txn *t, struct obj *o, uint64_t count, bool repea
         count = obj_count(o);
     if (count == 0)
         return OK;
+    TRY(prepare_draws(t, o, count));
     if (o->form == OBJ_BIG) {
         bool in_memory = txn_in_memory(o);
         enum err e = ERR_NOT_FOUND;
 
-        /* A sample that was given up when it met the disk would favour what is cached. */
-        TRY(work_check(t, WORK_ROW, in_memory ? count * WALK_SHARE : WORK_UNBOUNDED));
+        TRY(work_check(t, WORK_ROW, count * WALK_SHARE));
         if (count == 1 || count < obj_count(o) / (in_memory ? WALK_SHARE : WALK_SHARE_STORE))
             e = pick_by_draws(t, o, count, repeats, l);
         if (e != ERR_NOT_FOUND)

@@ -283,7 +283,7 @@ static enum err matches(struct txn *t, struct obj *o, struct slice element, bool
         if (--limit == 0)
             break;
     }
-    list_walk_end(&w);
+    list_search_end(&w, e);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
     found = (uint64_t *)(void *)indexes->data;

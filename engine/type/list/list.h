@@ -95,6 +95,8 @@ struct list_walk {
 };
 enum err list_walk_begin(struct txn *t, struct obj *o, uint64_t start, bool reverse, struct list_walk *w) WARN_UNUSED;
 enum err list_walk_next(struct list_walk *w) WARN_UNUSED;
+/* list_walk_end for a search from one end, with the result of its last step. Long searches bring the list into memory. */
+void list_search_end(struct list_walk *w, enum err result);
 void list_walk_end(struct list_walk *w);
 
 #endif

@@ -2,11 +2,13 @@
  * list_big_middle.c - long lists: elements that are replaced, inserted and removed anywhere, in a run or between.
  *
  * What moves rows reads all of them into a packed run before it writes the first: then ERR_COLD changes nothing, and
- * rows may be overwritten in any order. Of the rows on both sides of a place the fewer are moved.
+ * rows may be overwritten in any order. Of the rows on both sides of a place the fewer are moved. A list that is in memory needs
+ * no such copy (shift.h).
  */
 #include "engine/type/list/list_big_priv.h"
 
 #include "base/check.h"
+#include "engine/set/txn/rows/shift.h"
 
 enum err list_big_set(struct txn *t, struct obj *o, uint64_t index, struct slice element)
 {
@@ -75,14 +77,18 @@ static enum err row_insert(struct txn *t, struct obj *o, struct list_big *b, uin
 {
     uint64_t rows = list_big_rows(o, b);
     bool low = i < rows - i;
+    uint64_t moved = low ? i : rows - i, first = b->big.first;
+    uint64_t copied = moved > 1 && shift_is_possible(t, o, moved) ? 1 : moved; /* the outermost one goes to a new row */
     struct buf run = {0};
-    enum err e = low ? collect(t, o, b, 0, i, NULL, 0, &run) : collect(t, o, b, i, rows, NULL, 0, &run);
+    enum err e = low ? collect(t, o, b, 0, copied, NULL, 0, &run) : collect(t, o, b, rows - copied, rows, NULL, 0, &run);
 
+    if (e == OK && copied < moved)
+        e = low ? shift_rows(t, o, first + 1, first + i, -1) : shift_rows(t, o, first + i, first + rows - 1, 1);
     if (e == OK) {
         txn_changed(t, o);
         if (low)
             b->big.first--;
-        spread(t, o, low ? b->big.first : b->big.first + i + 1, &run);
+        spread(t, o, low ? b->big.first : first + rows - copied + 1, &run);
         txn_index_put(t, o, b->big.first + i, element);
     }
     buf_free(&run);
@@ -119,6 +125,18 @@ enum err list_big_insert(struct txn *t, struct obj *o, uint64_t index, struct sl
     return OK;
 }
 
+/* Moves the other rows up or down over those with these ascending numbers, which end up at the list's edge. */
+static enum err close_gaps(struct txn *t, struct obj *o, const struct list_big *b, const uint64_t *numbers, uint64_t count, bool up)
+{
+    for (uint64_t gaps = 1; gaps <= count; gaps++) {
+        uint64_t at = up ? count - gaps : gaps; /* the rows between the numbers at - 1 and at */
+        uint64_t from = at > 0 ? numbers[at - 1] + 1 : 0, to = at < count ? numbers[at] : list_big_rows(o, b);
+
+        TRY(shift_rows(t, o, b->big.first + from, b->big.first + to, up ? (int64_t)gaps : -(int64_t)gaps));
+    }
+    return OK;
+}
+
 /* Removes the rows with these ascending numbers. Moves the shorter side. */
 static enum err rows_remove(struct txn *t, struct obj *o, struct list_big *b, const uint64_t *numbers, uint64_t count)
 {
@@ -132,7 +150,10 @@ static enum err rows_remove(struct txn *t, struct obj *o, struct list_big *b, co
     low = numbers[0];
     high = numbers[count - 1];
     up = high + 1 - count < rows - low - count; /* the lower side moves up, or the upper one down */
-    e = up ? collect(t, o, b, 0, high + 1, numbers, count, &run) : collect(t, o, b, low, rows, numbers, count, &run);
+    if (shift_is_possible(t, o, up ? high + 1 : rows - low))
+        e = close_gaps(t, o, b, numbers, count, up);
+    else
+        e = up ? collect(t, o, b, 0, high + 1, numbers, count, &run) : collect(t, o, b, low, rows, numbers, count, &run);
     if (e == OK) {
         uint64_t gone = up ? b->big.first : b->big.first + rows - count;
 

@@ -4,6 +4,7 @@
 #include "engine/type/list/list_big.h"
 
 #include "base/check.h"
+#include "engine/set/txn/rows/fetch.h"
 
 enum { PART_NONE, PART_HEAD, PART_ROWS, PART_TAIL };
 
@@ -108,4 +109,13 @@ void list_walk_end(struct list_walk *w)
     if (w->open)
         txn_cursor_close(&w->cursor);
     w->open = false;
+}
+
+void list_search_end(struct list_walk *w, enum err result)
+{
+    uint64_t passed = obj_count(w->o) - w->left;
+
+    list_walk_end(w);
+    if ((result == OK || result == ERR_NOT_FOUND) && w->rows > 0 && passed > OBJ_PACKED_ENTRIES_MAX)
+        fetch_step(w->txn, w->o, passed);
 }

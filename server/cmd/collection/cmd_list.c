@@ -309,7 +309,7 @@ static enum err lpos_reply(struct call *c, struct obj *o, const struct lpos_opti
         TRY(reply_int(c, (int64_t)w.index));
         (*found)++;
     }
-    list_walk_end(&w);
+    list_search_end(&w, e);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
@@ -371,7 +371,7 @@ static enum err pivot_find(struct call *c, struct obj *o, struct slice pivot, ui
     TRY(list_walk_begin(c->txn, o, 0, false, &w));
     while ((e = list_walk_next(&w)) == OK && !slice_equal(w.element, pivot))
         ;
-    list_walk_end(&w);
+    list_search_end(&w, e);
     if (e == OK)
         *index = w.index;
     return e;

@@ -13,9 +13,7 @@
 enum {
     CELL_TRIES = 400,
     SLOT_TRIES = 100,           /* the chosen slot may be emptied before it is locked */
-    SEEK_ROWS = 20,             /* a seek costs about as much as reading so many rows */
     CANDIDATES_MIN = 64,        /* a scan for a live key chooses among so many, if there are as many */
-    FETCH_BYTES_MAX = 4 << 20,
 };
 
 /* ---- Rows of the store ---- */
@@ -30,18 +28,12 @@ struct source {
     uint32_t hash;                /* of that row */
     struct elements *elements;    /* a batch: the rows that are kept go here, */
     struct buf drawn;             /* and pointers to them here */
-    uint64_t cost;                /* in rows */
-    size_t row_bytes_max;
 };
 
 static enum err source_settle(struct source *s, uint32_t *hash)
 {
     for (; cursor_valid(s->cursor); cursor_next(s->cursor)) {
-        size_t bytes = cursor_key(s->cursor).size + cursor_value(s->cursor).size;
-
         TRY(row_parse(cursor_key(s->cursor), &s->row));
-        s->cost++;
-        s->row_bytes_max = bytes > s->row_bytes_max ? bytes : s->row_bytes_max;
         if (s->known == NULL || table_find(s->known, s->row.hash, s->row.name) == NULL) {
             *hash = s->row.hash;
             return OK;
@@ -59,7 +51,6 @@ static enum err source_seek(void *context, uint32_t from, uint32_t *hash)
     else
         row_element(&s->from, s->slot, s->id, from, (struct slice){0});
     cursor_seek(s->cursor, buf_slice(&s->from));
-    s->cost += SEEK_ROWS;
     return source_settle(s, hash);
 }
 
@@ -101,8 +92,9 @@ static void source_fini(struct source *s)
 /* ---- Elements ---- */
 
 /* NULL: the table is too sparse. */
-static const struct element *element_in_memory(const struct elements *e, struct rng *rng)
+static const struct element *element_in_memory(struct elements *e, struct rng *rng)
 {
+    elements_compact(e);
     for (int i = 0; i < CELL_TRIES; i++) {
         const struct segment *s = &e->segments[rng_below(rng, e->segment_count)];
         uint64_t at = rng_below(rng, e->segment_cells); /* of the largest segment, so that each cell is as likely as any other */
@@ -112,20 +104,6 @@ static const struct element *element_in_memory(const struct elements *e, struct 
             return el;
     }
     return NULL;
-}
-
-/* Once the draws from a collection have cost as much as reading all of it, it is brought into memory if it is small enough. */
-static enum err fetch_if_it_pays(struct txn *t, struct obj *o, const struct source *s)
-{
-    struct elements *e = obj_elements(o);
-    enum err fetched;
-
-    e->draw_cost += s->cost;
-    if (e->complete || e->draw_cost < obj_count(o) || s->row_bytes_max > FETCH_BYTES_MAX / obj_count(o))
-        return OK;
-    e->draw_cost = 0;
-    fetched = elements_fetch(t, o);
-    return fetched == ERR_NOT_FOUND ? OK : fetched;
 }
 
 static enum err source_open_elements(struct txn *t, struct obj *o, struct source *s)
@@ -153,8 +131,6 @@ static enum err element_in_store(struct txn *t, struct obj *o, const struct elem
 
     if (e == OK)
         e = source_draw(&s, obj_count(o), txn_rng(t), &elements_of(o)->crowding);
-    if (e == OK)
-        e = fetch_if_it_pays(t, o, &s);
     if (e == OK) {
         *out = find_or_remember(obj_elements(o), s.hash, buf_slice(&s.name), buf_slice(&s.value));
         obj_charge(&t->account, o);
@@ -192,10 +168,8 @@ enum err random_elements(struct txn *t, struct obj *o, size_t wanted, void *cont
         visit(context, element_name(drawn[at]), element_value(drawn[at]));
         drawn[at] = drawn[left - 1];
     }
-    if (e == OK || e == ERR_AGAIN)
-        e = fetch_if_it_pays(t, o, &s);
     source_fini(&s);
-    return e;
+    return e == ERR_AGAIN ? OK : e;
 }
 
 enum err txn_element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value)

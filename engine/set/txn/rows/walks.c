@@ -69,10 +69,7 @@ static enum err store_indexes(struct txn *t, struct obj *o, uint64_t index, bool
 
 static struct element *list_element(const struct obj *o, uint64_t index)
 {
-    uint8_t name[8];
-    uint32_t hash = elements_index(index, name);
-
-    return elements_find(obj_elements(o), hash, slice_of(name, sizeof name));
+    return elements_at(obj_elements(o), index);
 }
 
 static enum err chunks_open(struct txn *t, struct obj *o, uint64_t index, struct txn_cursor *c)
