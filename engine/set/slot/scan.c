@@ -52,6 +52,20 @@ static void page_add(struct page *p, struct obj *o, bool owned)
     p->keys[p->count++] = (struct page_key){o, o->hash, owned};
 }
 
+/* Removes the keys beyond the page's end. */
+static void page_trim(struct page *p)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < p->count; i++) {
+        if (p->keys[i].hash <= p->last_hash)
+            p->keys[kept++] = p->keys[i];
+        else if (p->keys[i].owned)
+            obj_free(p->keys[i].o);
+    }
+    p->count = kept;
+}
+
 static void page_fini(struct page *p)
 {
     for (size_t i = 0; i < p->count; i++)
@@ -80,7 +94,7 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
     bool is_first = from <= slot->cold_hash_min; /* no cold key lies before the cursor */
     struct buf first = {0};
     struct cursor *c = NULL;
-    size_t bytes = 0;
+    size_t added = 0, bytes = 0;
     enum err e;
 
     TRY(slot_rows_open(s, space, number, ROW_KEY, STORE_DISK, &c));
@@ -107,7 +121,7 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
         o->expire_ms = r.expire_ms;
         page_add(p, o, true);
         bytes += obj_memory(o);
-        if (p->count == count || bytes >= PAGE_BYTES_MAX)
+        if (++added == count || bytes >= PAGE_BYTES_MAX)
             p->last_hash = row.hash | CURSOR_REST;
     }
     e = cursor_end(c);
@@ -125,23 +139,16 @@ static int by_hash(const void *a, const void *b)
 }
 
 /*
- * A cell carries the upper half of its object's hash: most objects that a page does not want are not looked at. It takes one
- * comparison, since the processor cannot predict whether a cell is empty or a tombstone.
+ * The first cell from i on whose object may be live and have a hash in [from, last], or the capacity. A cell begins with the upper half of
+ * that hash. The test is one comparison, because the processor cannot predict whether a cell is empty or a tombstone.
  */
-static bool cell_wanted(const struct table *t, uint32_t i, uint32_t from, uint32_t last)
+static uint32_t next_wanted(const struct table *t, uint32_t i, uint32_t from, uint32_t last)
 {
-    uint64_t cell = t->cells[i], unwanted = (cell & TABLE_CELL_TOMB) | (cell == 0);
+    uint64_t low = (uint64_t)(from >> 16) << 48 | 1, span = ((uint64_t)last << 32 | UINT64_MAX >> 16) - low;
 
-    return (cell >> 48 | unwanted << 16) - (from >> 16) <= (last >> 16) - (from >> 16);
-}
-
-static bool is_live(struct table *t, uint32_t i, uint32_t from, uint32_t last)
-{
-    const struct obj *o = table_at(t, i);
-
-    if (o->state & STATE_TOMB)
-        t->cells[i] |= TABLE_CELL_TOMB;
-    return !(o->state & STATE_TOMB) && o->hash >= from && o->hash <= last;
+    while (i < t->capacity && (t->cells[i] & ((t->cells[i] & TABLE_CELL_TOMB) - 1)) - low > span)
+        i++;
+    return i;
 }
 
 /* The heap's largest hash is replaced. */
@@ -171,67 +178,52 @@ static void heap_add(uint32_t *heap, size_t count, uint32_t hash)
     heap[at] = hash;
 }
 
-/* The count-th smallest hash in memory from `from` on, and those like it; UINT32_MAX if there are not more: where a page ends. One
- * walk over the cells, without sorting what is not given. */
-static uint32_t page_end(struct table *t, uint32_t from, size_t count)
+/* Adds the keys in memory from `from` on, and ends the page after `count` of them. It may also add some that lie beyond that end. */
+static void page_memory(struct slot *slot, uint32_t from, size_t count, struct page *p)
 {
-    uint32_t end = UINT32_MAX, *heap;
-    size_t size = 0;
-    bool more = false;
+    struct table *t = &slot->table;
+    uint32_t *heap = count > 0 && count < slot->live ? xmalloc(count * sizeof *heap) : NULL; /* the smallest hashes so far */
 
-    if (count == 0 || count >= t->used)
-        return UINT32_MAX;
-    heap = xmalloc(count * sizeof *heap);
-    for (uint32_t i = 0; i < t->capacity; i++) {
-        const struct obj *o;
+    for (uint32_t i = 0; (i = next_wanted(t, i, from, p->last_hash)) < t->capacity; i++) {
+        struct obj *o = table_at(t, i);
 
-        more |= t->cells[i] >> 48 > end >> 16; /* or a tombstone: then the next page is an empty one */
-        if (!cell_wanted(t, i, from, end))
+        if (o->state & STATE_TOMB)
+            t->cells[i] |= TABLE_CELL_TOMB;
+        if (o->state & STATE_TOMB || o->hash < from || o->hash > p->last_hash)
             continue;
-        o = table_at(t, i);
-        if (!is_live(t, i, from, UINT32_MAX))
-            continue;
-        if (size < count) {
-            heap_add(heap, size++, o->hash);
-        } else {
-            more = true;
+        if (heap != NULL && p->count < count) {
+            heap_add(heap, p->count, o->hash);
+        } else if (heap != NULL) {
             if (o->hash < heap[0])
                 heap_replace(heap, count, o->hash);
+            p->last_hash = heap[0] | CURSOR_REST;
         }
-        end = size == count ? heap[0] : end;
+        page_add(p, o, false);
     }
     free(heap);
-    return more ? end | CURSOR_REST : UINT32_MAX;
 }
 
-/*
- * Raises *count to the size of a page of this table, and returns page_end. A slot's first page keeps the requested size, since it may
- * complete a page that began in an earlier slot. That ends when the slot is being emptied from the front, where every page is the first.
- */
-static uint32_t page_size(struct table *t, uint32_t from, size_t *count)
-{
-    size_t least = t->used / PAGES_MAX;
-    uint32_t end;
-
-    if (*count < least && from == 0 && (end = page_end(t, from, *count)) < FRONT_HASHES)
-        return end;
-    *count = *count < least ? least : *count;
-    return page_end(t, from, *count);
-}
-
-static enum err page_read(struct set *s, struct space *space, slot_t number, uint32_t from, size_t count, struct page *p)
+static enum err page_read(struct set *s, struct space *space, slot_t number, uint32_t from, size_t wanted, struct page *p)
 {
     struct slot *slot = &space->slots[number];
-    bool complete = slot->live == slot->keys;
+    size_t least = slot->live > 0 ? slot->table.used / PAGES_MAX : 0, count = wanted < least ? least : wanted;
 
-    p->last_hash = slot->live > 0 ? page_size(&slot->table, from, &count) : UINT32_MAX;
-    if (!complete)
+    p->last_hash = UINT32_MAX;
+    if (slot->live > 0)
+        page_memory(slot, from, count, p);
+    if (slot->live != slot->keys)
         TRY(page_store(s, space, number, from, count, p));
-    for (uint32_t i = 0; i < slot->table.capacity && slot->live > 0; i++)
-        if (cell_wanted(&slot->table, i, from, p->last_hash) && is_live(&slot->table, i, from, p->last_hash))
-            page_add(p, table_at(&slot->table, i), false);
-    if (p->count > 0 && !p->keys[p->count - 1].owned) /* the store's keys alone are sorted already */
+    page_trim(p);
+    if (p->count > 1 && !p->keys[0].owned) /* the store's keys alone are sorted already */
         qsort(p->keys, p->count, sizeof *p->keys, by_hash);
+    /*
+     * A slot's first page keeps the requested size, since it may complete a page that began in an earlier slot. That ends when the slot is
+     * being emptied from the front, where every page is the first.
+     */
+    if (from == 0 && wanted > 0 && wanted < p->count && p->keys[wanted - 1].hash < FRONT_HASHES) {
+        p->last_hash = p->keys[wanted - 1].hash | CURSOR_REST;
+        page_trim(p);
+    }
     return OK;
 }
 
