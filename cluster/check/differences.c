@@ -2,7 +2,9 @@
  * differences.c - compares versions, users, function libraries and settings. The nodes that differ from the most common value are reported.
  */
 #include "base/alloc.h"
+#include "base/glob.h"
 #include "base/hash.h"
+#include "cluster/admin/directive.h"
 #include "cluster/check/inspection_priv.h"
 
 enum { SHOWN_BYTES_MAX = 128 };
@@ -181,6 +183,21 @@ void check_functions(struct inspection *in)
     finish(in, &c);
 }
 
+static bool is_compared(struct slice name)
+{
+    struct slice exempt = SLICE_LITERAL(
+        "maxmemory maxmemory-clients maxclients set-dirty-bytes-max workers *-threads io-engine disk-free-min " /* suit the machine */
+        "daemonize supervised loglevel archive-key-file metrics-enabled metrics-allowed-hosts "
+        "replica-priority replica-announced cluster-replica-no-failover " /* set one replica apart */
+        "cluster-seeds group-nodes group-witnesses "                      /* name the same nodes in any order */
+        "*slave* primary* *ziplist*");                                    /* are aliases */
+
+    while (exempt.size > 0)
+        if (glob_match(info_text_take(&exempt, ' '), name, true))
+            return false;
+    return !directive_is_local(name);
+}
+
 void check_settings(struct inspection *in)
 {
     struct comparison c = {.noun = "setting", .advice = {FINDING_WARNING, "Give all nodes the same value with `cairn-cluster config`."}};
@@ -190,9 +207,10 @@ void check_settings(struct inspection *in)
 
         for (size_t i = 0; pairs != NULL && i + 1 < pairs->count; i += 2) {
             const struct slice name = text_of(&pairs->items[i]), value = text_of(&pairs->items[i + 1]);
-            const bool is_secret = slice_is(name, "masterauth") || slice_is(name, "archive-repository"); /* a URL may have a password */
+            const bool is_secret = directive_is_secret(name) || slice_is(name, "archive-repository"); /* a URL may have a password */
 
-            add(&c, (struct item){n, name, hash_sum(value), is_secret ? (struct slice){0} : value});
+            if (is_compared(name))
+                add(&c, (struct item){n, name, hash_sum(value), is_secret ? (struct slice){0} : value});
         }
     }
     finish(in, &c);

@@ -34,6 +34,7 @@ static const struct check {
     {"zones", has_peers, .each_shard = check_zones, .once = check_missing_zones},
     {"witnesses", inspection_has_witnesses, .each_shard = check_witnesses},
     {"failover", has_peers, .each_shard = check_failover},
+    {"self-repair", inspection_has_self_repair, .each_node = check_self_repair},
     {"versions", has_peers, .once = check_versions},
     {"users", has_peers, .once = check_users},
     {"functions", is_cluster, .once = check_functions},
@@ -41,7 +42,7 @@ static const struct check {
     {"disk", NULL, .each_node = check_disk},
     {"certificates", inspection_has_tls, .each_node = check_certificates},
     {"archive", inspection_has_archive, .each_node = check_archive},
-    {"backup", NULL, .once = check_backups},
+    {"backup", NULL, .each_shard = check_shard_backup, .once = check_backups},
 };
 _Static_assert(sizeof checks / sizeof *checks == FINDINGS_CHECKS, "each check has a result");
 

@@ -6,7 +6,7 @@
 
 #include "cluster/admin/census.h"
 
-enum { FINDINGS_CHECKS = 15, FINDINGS_PER_CHECK_MAX = 100, FINDING_TEXT_SIZE = 768 };
+enum { FINDINGS_CHECKS = 16, FINDINGS_PER_CHECK_MAX = 100, FINDING_TEXT_SIZE = 768 };
 
 /* In rising order of urgency. A finding has one of the last three. */
 enum finding_status { FINDING_NOT_APPLICABLE, FINDING_OK, FINDING_UNKNOWN, FINDING_WARNING, FINDING_CRITICAL };

@@ -9,25 +9,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-/* clang-format off */
-/* These settings change how a shard behaves after a failover or a slot migration. Those that depend on the machine are left out. */
-static const char *const GET_SETTINGS[] = {
-    "CONFIG", "GET",
-    "appendfsync", "sync-*", "min-replicas-*", "archive-repository", "archive-interval",
-    "masteruser", "masterauth", "protected-mode", "tls-cluster", "tls-replication", "tls-auth-clients",
-    "cluster-node-timeout", "cluster-require-full-coverage", "cluster-allow-*", "cluster-preferred-endpoint-type", "cluster-spread-*",
-    "*self-repair*", "group-bootstrap",
-    "databases", "maxdata", "maxmemory-policy", "notify-keyspace-events", "timeout", "lua-time-limit", "announce-redis-version",
-    "proto-max-bulk-len", "client-query-buffer-limit", "client-output-buffer-limit", "bf-*", "cf-*",
-};
-/* clang-format on */
-
 static const struct {
     const char *const *words;
     size_t count;
     enum answer_kind reply;
 } questions[QUESTIONS] = {
-    [ASK_SETTINGS] = {GET_SETTINGS, sizeof GET_SETTINGS / sizeof *GET_SETTINGS, ANSWER_ARRAY},
+    [ASK_SETTINGS] = {NET_WORDS("CONFIG", "GET", "*"), ANSWER_ARRAY},
     [ASK_USERS] = {NET_WORDS("ACL", "LIST"), ANSWER_ARRAY},
     [ASK_FUNCTIONS] = {NET_WORDS("FUNCTION", "LIST", "WITHCODE"), ANSWER_ARRAY},
     [ASK_NODES] = {NET_WORDS("CLUSTER", "NODES"), ANSWER_BULK},
@@ -35,9 +22,22 @@ static const struct {
 
 /* ---- Facts ---- */
 
+static bool is_turned_on(const struct inspected *n, const char *field)
+{
+    return info_text_field(n->info, field).size > 0 && !info_text_is(n->info, field, "off");
+}
+
 bool inspected_is_synchronous(const struct inspected *n)
 {
-    return info_text_field(n->info, "sync_state").size > 0 && !info_text_is(n->info, "sync_state", "off");
+    return is_turned_on(n, "sync_state");
+}
+
+bool inspection_has_self_repair(const struct inspection *in)
+{
+    for (const struct inspected *n = in->nodes; n < in->end; n++)
+        if (is_turned_on(n, "self_repair_state"))
+            return true;
+    return false;
 }
 
 bool inspection_has_witnesses(const struct inspection *in)

@@ -53,6 +53,7 @@ bool inspection_require(struct inspection *in, const struct inspected *n, const 
 const struct answer *inspection_reply(struct inspection *in, const struct inspected *n, enum question question);
 
 bool inspection_has_witnesses(const struct inspection *in);
+bool inspection_has_self_repair(const struct inspection *in);
 bool inspection_has_tls(const struct inspection *in);
 bool inspection_has_archive(const struct inspection *in);
 bool inspected_is_synchronous(const struct inspected *n);
@@ -83,6 +84,6 @@ void check_settings(struct inspection *in);
 
 /* upkeep_checks.c */
 void check_backups(struct inspection *in);
-check_of_node check_archive;
+check_of_node check_self_repair, check_archive, check_shard_backup;
 
 #endif

@@ -1,9 +1,20 @@
 /*
- * upkeep_checks.c - whether the log is being archived, and whether there is a recent backup. Ages are measured by the nodes' clocks.
+ * upkeep_checks.c - whether self-repair, the archive and the backups do their work. Ages are measured by the nodes' clocks.
  */
 #include "cluster/check/inspection_priv.h"
 
 enum { ARCHIVE_LAG_MAX_S = 900, VERIFIED_AGE_MIN_S = 2 * DAY_S };
+
+void check_self_repair(struct inspection *in, const struct inspected *n)
+{
+    static const struct advice blocked = {FINDING_WARNING, "Remove the cause. Self-repair then continues. See docs/self-repair.md."};
+    static const struct advice paused = {FINDING_WARNING, "Send `CLUSTER REPAIR RESUME` to any node when your maintenance has ended."};
+
+    if (info_text_is(n->info, "self_repair_state", "blocked"))
+        inspection_report(in, n, blocked, "Self-repair is blocked. %s", FIELD_TEXT(n, "self_repair_reason"));
+    else if (info_text_is(n->info, "self_repair_state", "paused"))
+        inspection_report(in, NULL, paused, "Self-repair is paused.");
+}
 
 void check_archive(struct inspection *in, const struct inspected *n)
 {
@@ -28,7 +39,18 @@ void check_archive(struct inspection *in, const struct inspected *n)
         inspection_report(in, n, gap, "The archive has a gap after the newest backup, so later moments cannot be restored.");
 }
 
-/* A backup covers the whole cluster, including the keys of shards that were added later. So the newest time of any node counts. */
+/* A backup may be of one node only. A new shard has time for its first backup, because the keys that it has received are in the last one. */
+void check_shard_backup(struct inspection *in, const struct inspected *n)
+{
+    static const struct advice partial = {FINDING_WARNING, "Run `cairn-snapshot backup` for the whole cluster."};
+    const uint64_t age_max_s = in->options->backup_hours * HOUR_S, now_s = info_text_number(n->info, "server_time_usec") / 1000000;
+    const uint64_t saved_s = info_text_number(n->info, "backup_saved_time");
+    const bool is_due = saved_s != 0 ? saved_s + age_max_s < now_s : info_text_number(n->info, "uptime_in_seconds") > age_max_s;
+
+    if (in->census->kind == CENSUS_CLUSTER && is_due && in->saved_s + age_max_s >= now_s)
+        inspection_report(in, n, partial, "Other shards have a recent backup, but this one has none.");
+}
+
 void check_backups(struct inspection *in)
 {
     static const struct advice none = {FINDING_WARNING, "Run `cairn-snapshot backup`, and schedule it. See docs/backup.md."};

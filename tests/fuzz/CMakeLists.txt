@@ -21,6 +21,7 @@ fuzzer(copy SOURCES fuzz_copy.c ../../server/replication/wire/full_sync_frame.c 
 fuzzer(rewind SOURCES fuzz_rewind.c ../../server/replication/wire/rewind_message.c ../../server/replication/wire/rewind_keys.c USES engine_key)
 fuzzer(arriving SOURCES fuzz_arriving.c ../../server/cluster/slot_ranges.c USES base)
 fuzzer(inherit SOURCES fuzz_inherit.c USES cluster)
+fuzzer(findings SOURCES fuzz_findings.c USES cluster_check)
 fuzzer(ledger SOURCES fuzz_ledger.c USES cluster)
 fuzzer(snapshot SOURCES fuzz_snapshot.c ../../tools/snapshot/repository/manifest.c ../../base/net/answer.c ../../tools/snapshot/repository/pruned.c
     ../../tools/snapshot/repository/settings.c ../../tools/snapshot/client/group_info.c USES base persistence)
