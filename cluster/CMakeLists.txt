@@ -52,6 +52,16 @@ room(cluster
         placement/spread_plan.c
         placement/survey.c
         placement/topology.c
+        plan/draft.c
+        plan/forecast.c
+        plan/inventory.c
+        plan/layout.c
+        plan/matching.c
+        plan/plan.c
+        plan/roles.c
+        plan/rolling.c
+        plan/safety.c
+        plan/shares.c
         sync/ledger_map.c
         sync/ledger_rules.c
         sync/quorum.c

@@ -20,7 +20,7 @@ struct census {
     struct tally total;
 };
 
-static bool list_has(const struct risk_list *list, size_t node)
+bool risk_list_has(const struct risk_list *list, size_t node)
 {
     for (unsigned i = 0; i < list->count; i++)
         if (list->nodes[i] == node)
@@ -38,8 +38,8 @@ static struct tally tally_of(const struct topology *t, const struct risk_shard *
     tally.of[MASTER] = node == shard->master;
     tally.of[VOTERS] = n->votes;
     tally.of[VALID_VOTES] = n->votes && !n->doubted;
-    tally.of[MEMBERS] = list_has(&shard->members, node);
-    tally.of[WITNESSES] = list_has(&shard->witnesses, node);
+    tally.of[MEMBERS] = risk_list_has(&shard->members, node);
+    tally.of[WITNESSES] = risk_list_has(&shard->witnesses, node);
     tally.of[SUCCESSORS] = n->master == shard->master && n->can_succeed && (shard->members.count == 0 || tally.of[MEMBERS] > 0);
     return tally;
 }

@@ -16,6 +16,8 @@ struct risk_list {
     unsigned count;
 };
 
+bool risk_list_has(const struct risk_list *list, size_t node);
+
 struct risk_shard {
     const char *name;
     size_t master;

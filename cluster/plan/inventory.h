@@ -13,6 +13,7 @@
 #define INVENTORY_DISK_UNKNOWN UINT64_MAX
 
 enum { INVENTORY_ID_SIZE = 41, INVENTORY_TEXT_SIZE = 256, INVENTORY_MEMBERS_MAX = 1000 };
+enum { INVENTORY_VOTERS_MIN = 3 }; /* the smallest number whose majority survives a failure */
 
 struct inventory_node {
     char id[INVENTORY_ID_SIZE];        /* empty for a node that has never answered */
@@ -34,6 +35,7 @@ struct inventory_node {
     size_t master;         /* its own index for a master; INVENTORY_NONE for a replica whose master is not known */
     bool complete;         /* a replica whose full sync has ended and whose link is up */
     bool never_fails_over; /* cluster-replica-no-failover, or priority 0 */
+    bool keeps_role;       /* cluster-spread-masters is off */
     bool has_keys;
     bool migrating;      /* it takes part in a running slot migration, or has open slots */
     bool cannot_migrate; /* it has no atomic slot migration */
@@ -53,6 +55,11 @@ struct inventory {
     size_t *owners;       /* the master of each slot, or INVENTORY_NONE */
     uint64_t *slot_bytes; /* the size of each slot; where all of a master's are 0, its data_bytes are spread evenly */
 };
+
+static inline bool inventory_is_healthy(const struct inventory_node *n)
+{
+    return n->up && !n->sick && !n->failed;
+}
 
 /* Each node starts as a master that is down, is no member, and has no slots and an unknown disk. */
 void inventory_init(struct inventory *inventory, size_t count);

@@ -72,7 +72,7 @@ struct plan_step {
     /*
      * PLAN_REPLICATE and PLAN_REMOVE delete what the node holds, so they are conditional. If `former_master` is INVENTORY_NONE, the node
      * must still be without slots. Otherwise it must still be a replica of that master, which must still have `copies_left` complete
-     * copies without it, including the master's own.
+     * copies without it, including the master's own. If that number is 0, the master must still be without slots.
      */
     size_t former_master;
     unsigned copies_left;

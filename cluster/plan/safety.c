@@ -1,0 +1,121 @@
+/*
+ * safety.c - the conditions that several kinds of step have in common.
+ */
+#include "cluster/plan/plan_priv.h"
+
+#include <inttypes.h>
+
+enum { HEADROOM_DIVISOR = 4, MEGABYTE = 1000 * 1000 };
+
+bool safety_is_ready(struct draft *d, struct draft_node *n)
+{
+    if (n->has_copy || (n->healthy && n->is->is_witness_only))
+        return true;
+    if (draft_is_held(d))
+        return false;
+    if (!n->is->up)
+        return draft_hold(d, PLAN_WAIT, n, "Node %s is down.", draft_name(d, n));
+    if (n->is->sick)
+        return draft_hold(d, PLAN_WAIT, n, "Node %s is loading its data or is unable to serve.", draft_name(d, n));
+    if (n->is->failed)
+        return draft_hold(d, PLAN_WAIT, n, "Node %s answers, but is still marked as failed.", draft_name(d, n));
+    if (n->is->complete)
+        return draft_hold(d, PLAN_WAIT, n, "Replica %s is not in sync with its master yet.", draft_name(d, n));
+    draft_hold(d, PLAN_WAIT, n, "Replica %s does not have a complete copy yet.", draft_name(d, n));
+    d->step->bytes = n->shard != NULL ? n->shard->bytes : 0;
+    return false;
+}
+
+bool safety_has_majority(struct draft *d)
+{
+    size_t up = 0;
+
+    for (size_t i = 0; i < d->serving_count; i++)
+        up += d->shards[i].master->is->up;
+    if (2 * up > d->serving_count || d->serving_count == 0)
+        return true;
+    return draft_hold(d, PLAN_WAIT, NULL, "Only %zu of %zu masters can be reached, which is not a majority.", up, d->serving_count);
+}
+
+static bool has_working_replica(const struct draft_shard *s)
+{
+    for (const struct draft_node *n = s->nodes; n != NULL; n = n->next)
+        if (n != s->master && n->healthy)
+            return true;
+    return false;
+}
+
+bool safety_masters_are_up(struct draft *d)
+{
+    for (size_t i = 0; i < d->serving_count; i++) {
+        struct draft_node *master = d->shards[i].master;
+        bool is_final = master->is->failed && d->goal->job != PLAN_JOB_REPAIR;
+
+        if (!master->is->up && !has_working_replica(&d->shards[i]))
+            return draft_hold(d, is_final ? PLAN_REFUSED : PLAN_WAIT, master,
+                              "Master %s is down, and its shard has no other copy. Start one of the shard's nodes, or restore a backup.",
+                              draft_name(d, master));
+        if (!master->is->up)
+            return draft_hold(d, PLAN_WAIT, master, "Master %s is down, and no replica has taken over yet.", draft_name(d, master));
+        if (!draft_is_master(master))
+            return draft_hold(d, PLAN_WAIT, master, "The nodes do not agree yet on whether %s is a master.", draft_name(d, master));
+        if (!safety_is_ready(d, master))
+            return false;
+    }
+    return true;
+}
+
+bool safety_no_slots_move(struct draft *d)
+{
+    EACH_NODE (n, d)
+        if (n->is->migrating && n->is->up)
+            return draft_hold(d, PLAN_WAIT, n, "Slots are still moving to or from %s.", draft_name(d, n));
+    return true;
+}
+
+static unsigned count_working(const struct draft *d, const struct risk_list *list, const struct draft_node *without)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < list->count; i++)
+        count += list->nodes[i] != INVENTORY_NONE && list->nodes[i] != without->index && d->topology.nodes[list->nodes[i]].up;
+    return count;
+}
+
+/* A shard needs its witnesses in order to drop a member, so the loss of a member is judged like that of a witness. */
+bool safety_keeps_quorums(struct draft *d, struct draft_node *without)
+{
+    for (size_t i = 0; i < d->serving_count; i++) {
+        struct draft_node *master = d->shards[i].master;
+        const struct risk_list *members = &master->is->members, *witnesses = &master->is->witnesses;
+        bool is_member = risk_list_has(members, without->index);
+
+        if (is_member && count_working(d, members, without) < master->is->min_copies)
+            return draft_hold(d, PLAN_REFUSED, without,
+                              "Without %s, the shard of %s would stop, because sync-min-copies is %u. Add a replica or lower that setting.",
+                              draft_name(d, without), draft_name(d, master), master->is->min_copies);
+        if (witnesses->count > 0 && (is_member || risk_list_has(witnesses, without->index)) &&
+            2 * count_working(d, witnesses, without) <= witnesses->count)
+            return draft_hold(d, PLAN_WAIT, master, "Without %s, the shard of %s would not have a majority of its %u witnesses.",
+                              draft_name(d, without), draft_name(d, master), witnesses->count);
+    }
+    return true;
+}
+
+/* Compaction needs space beside the data. */
+static uint64_t with_headroom(uint64_t bytes)
+{
+    return bytes + bytes / HEADROOM_DIVISOR;
+}
+
+bool safety_fits(const struct draft_node *n, uint64_t bytes)
+{
+    return with_headroom(bytes) <= n->is->disk_free_bytes;
+}
+
+bool safety_has_space(struct draft *d, struct draft_node *n, uint64_t bytes)
+{
+    return safety_fits(n, bytes) ||
+           draft_hold(d, PLAN_REFUSED, n, "Node %s needs %" PRIu64 " MB of free disk space, and has %" PRIu64 " MB.", draft_name(d, n),
+                      (with_headroom(bytes) + MEGABYTE - 1) / MEGABYTE, n->is->disk_free_bytes / MEGABYTE);
+}
