@@ -30,7 +30,7 @@ static const char *refuse_leaving(const struct cluster *c)
         return NULL;
     if (!is_well(c, master))
         return "the master of this node is not healthy";
-    if (!c->repl_link_up && cluster_has_keys(c))
+    if (!c->repl_link_up && !c->failover->changed_shard && cluster_has_keys(c))
         return "this node has data and is not connected to its master";
     if (c->failover->manual.end != 0 || c->sync->term.phase != TERM_NONE)
         return "this node is taking over from its master";
@@ -63,12 +63,14 @@ static const char *refuse_slots(const struct cluster *c)
     return node_is_master(c->myself) && c->myself->slot_count == 0 && !cluster_has_keys(c) ? NULL : "this node is not an empty master";
 }
 
-const char *guard_refusal(const struct cluster *c, struct slice node_id, const struct cluster_command *command)
+const char *guard_refusal(const struct cluster *c, const struct guard *guard, const struct cluster_command *command)
 {
     const struct node *named = command->argc > 0 ? node_find_slice(c, command->argv[0]) : NULL;
 
-    if (!slice_equal(node_id, slice_str(c->myself->id)))
+    if (!slice_equal(guard->node_id, slice_str(c->myself->id)))
         return "this node has another ID";
+    if (guard->master_id.data != NULL && !slice_is(guard->master_id, c->myself->master != NULL ? c->myself->master->id : "-"))
+        return "this node has another master";
     switch (command->type) {
     case CLUSTER_CMD_MEET:
         return c->assigned_count > 0 || cluster_has_keys(c) ? "this node has keys or belongs to a cluster with slots" : NULL;
@@ -103,10 +105,11 @@ uint64_t guard_keys_until_empty(const struct cluster *c)
     return keys;
 }
 
-void guard_print_sync_set(const struct cluster *c, struct buf *out)
+void guard_print_info(const struct cluster *c, struct buf *out)
 {
     const struct sync_record *r = sync_is_active(c) ? &c->sync->own->record : NULL;
 
+    buf_append_format(out, "slots_open:%u\r\n", c->migrating_count + c->importing_count);
     buf_append_format(out, "sync_min_copies:%d\r\nsync_member_ids:", c->config.sync_min_copies);
     for (unsigned i = 0; r != NULL && i < r->member_count; i++)
         buf_append_format(out, "%s%s", i > 0 ? "," : "", r->members[i].node);

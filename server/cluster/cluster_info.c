@@ -50,7 +50,7 @@ static void print_risk(void *context, struct cluster *core)
     buf_append_slice(out, buf_slice(&reason));
     buf_append_str(out, "\r\n");
     buf_free(&reason);
-    guard_print_sync_set(core, out);
+    guard_print_info(core, out);
     print_open_slots(core, out);
 }
 

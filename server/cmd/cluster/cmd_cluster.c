@@ -26,7 +26,7 @@ enum { DELETION_POLL_MS = 20, DELETION_PATIENCE_MS = 30000 };
 
 struct change {
     struct call *call;
-    const struct slice *guarded_id; /* of CLUSTER GUARDED, or NULL */
+    const struct guard *guard; /* of CLUSTER GUARDED, or NULL */
     struct cluster_command command;
     struct cluster_reply reply;
     char refusal[MOVE_MESSAGE_MAX]; /* "": none */
@@ -38,7 +38,7 @@ static void run_change(void *context, struct cluster *core)
     struct change *change = context;
     struct call *c = change->call;
     const struct cluster_event event = {.type = CLUSTER_EVENT_COMMAND, .command = &change->command};
-    const char *unsafe = change->guarded_id != NULL ? guard_refusal(core, *change->guarded_id, &change->command) : NULL;
+    const char *unsafe = change->guard != NULL ? guard_refusal(core, change->guard, &change->command) : NULL;
 
     if (unsafe != NULL)
         snprintf(change->refusal, sizeof change->refusal, "UNSAFE %s", unsafe);
@@ -69,13 +69,13 @@ static void await_deletion(struct call *c)
     }
 }
 
-static enum err change(struct call *c, enum cluster_command_type type, const struct slice *guarded_id)
+static enum err change(struct call *c, enum cluster_command_type type, const struct guard *guard)
 {
-    const size_t skip = guarded_id != NULL ? 4 : 2;
-    struct change change = {.call = c, .guarded_id = guarded_id, .command = {.type = type, .argc = c->argc - skip, .argv = c->argv + skip}};
+    const size_t skip = guard == NULL ? 2 : guard->master_id.data == NULL ? 4 : 6;
+    struct change change = {.call = c, .guard = guard, .command = {.type = type, .argc = c->argc - skip, .argv = c->argv + skip}};
 
     NEEDS_CLUSTER(c);
-    if (guarded_id == NULL && (type == CLUSTER_CMD_RESET || type == CLUSTER_CMD_REPLICATE || type == CLUSTER_CMD_FLUSHSLOTS))
+    if (guard == NULL && (type == CLUSTER_CMD_RESET || type == CLUSTER_CMD_REPLICATE || type == CLUSTER_CMD_FLUSHSLOTS))
         await_deletion(c);
     cluster_service_read(service(c), run_change, &change);
     if (change.refusal[0] != '\0')
@@ -121,7 +121,7 @@ static enum err cluster_setslot(struct call *c)
     return e != ERR_NOT_FOUND ? e : change(c, CLUSTER_CMD_SETSLOT, NULL);
 }
 
-/* CLUSTER GUARDED node-id subcommand [argument ...]. The user must also be allowed to run the subcommand itself. */
+/* CLUSTER GUARDED node-id [MASTER master-id] subcommand [argument ...]. The user must also be allowed to run the subcommand itself. */
 static enum err cluster_guarded(struct call *c)
 {
     static const struct {
@@ -131,14 +131,16 @@ static enum err cluster_guarded(struct call *c)
         {"addslotsrange", CLUSTER_CMD_ADDSLOTSRANGE}, {"failover", CLUSTER_CMD_FAILOVER},   {"forget", CLUSTER_CMD_FORGET},
         {"meet", CLUSTER_CMD_MEET},                   {"replicate", CLUSTER_CMD_REPLICATE}, {"reset", CLUSTER_CMD_RESET},
     };
-    const struct slice words[] = {c->argv[0], c->argv[3]};
+    const bool has_master = c->argc > 5 && slice_is(c->argv[3], "master");
+    const struct guard guard = {.node_id = c->argv[2], .master_id = has_master ? c->argv[4] : (struct slice){0}};
+    const struct slice words[] = {c->argv[0], c->argv[has_master ? 5 : 3]};
 
     NEEDS_CLUSTER(c);
     for (size_t i = 0; i < sizeof guarded / sizeof *guarded; i++) {
         if (!slice_is(words[1], guarded[i].name))
             continue;
         TRY(execute_permit(c->executor, c->session, registry_resolve(node_registry(c->node), words, 2, NULL), words, 2, c->reply));
-        return change(c, guarded[i].type, &c->argv[2]);
+        return change(c, guarded[i].type, &guard);
     }
     return reply_error(c, "ERR CLUSTER GUARDED takes ADDSLOTSRANGE, FAILOVER, FORGET, MEET, REPLICATE or RESET");
 }
@@ -449,7 +451,8 @@ static enum err cluster_help(struct call *c)
         "FORGET <node-id>", "    Remove a node from this node's table, for at least a minute.",
         "GETKEYSINSLOT <slot> <count>", "    Some keys of a slot.",
         "GETSLOTMIGRATIONS", "    Atomic migrations, and how far they are.",
-        "GUARDED <node-id> <subcommand> [<arg> ...]", "    Run a subcommand only on that node, and only if it endangers no data.",
+        "GUARDED <node-id> [MASTER <master-id>] <subcommand> [<arg> ...]",
+        "    Run a subcommand only on that node, and only if it endangers no data.",
         "INFO", "    The state of the cluster.",
         "KEYSLOT <key>", "    The slot of a key.",
         "LINKS", "    The bus links of this node.",
