@@ -1,3 +1,17 @@
 room(cluster_admin
-    SOURCES admin.c census.c directive.c info_text.c node_table.c provision.c waiter.c
+    SOURCES
+        admin.c
+        census.c
+        census_inventory.c
+        directive.c
+        info_text.c
+        members.c
+        node_table.c
+        operation.c
+        perform.c
+        provision.c
+        pursue.c
+        regroup.c
+        slots.c
+        waiter.c
     USES base base_net cluster)

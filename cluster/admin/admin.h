@@ -25,6 +25,7 @@ struct admin {
     void (*warn)(void *context, const char *text);
     void *context;
 
+    bool never_saves;        /* leave the configuration files of the nodes alone */
     bool saving_is_optional; /* only warn if a node cannot write its configuration file */
     bool tls;                /* the calls use TLS, so they must go to the nodes' TLS ports */
     msec_t patience_ms;      /* a step fails after this long without progress; 0 stands for ADMIN_PATIENCE_MS */

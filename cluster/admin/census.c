@@ -7,6 +7,7 @@
 #include "cluster/admin/census.h"
 
 #include "base/alloc.h"
+#include "cluster/admin/census_priv.h"
 #include "cluster/admin/info_text.h"
 
 #include <stdio.h>
@@ -28,6 +29,11 @@ bool census_node_is_at(const struct census_node *n, const struct net_endpoint *a
         if (strcasecmp(hosts[i], address->host) == 0 && (address->port == n->endpoint.port || address->port == n->row.listed_port))
             return true;
     return false;
+}
+
+bool census_node_has_left(const struct census *c, const struct census_node *n)
+{
+    return n->is_member && n != &c->nodes[c->seed] && info_text_is(census_info(n), "cluster_known_nodes", "1");
 }
 
 bool census_migration_is_running(const struct answer *migration)
@@ -148,18 +154,21 @@ static void prepare(const struct census *c, const struct census_options *o, cons
         NET_CALL_ADD(call, "CLUSTER", "NODES");
 }
 
-static void read_own_row(struct census_node *n, struct slice nodes)
+static void read_own_row(const struct census *c, struct census_node *n, struct slice nodes)
 {
     struct node_table *t = xcalloc(1, sizeof *t);
 
     if (node_table_read_nodes(t, nodes) == OK && node_table_myself(t) != NULL)
         n->row = *node_table_myself(t);
     n->row.is_myself = false;
+    n->knows_only_strangers = t->count > 1;
+    for (size_t i = 0; i < c->count && n->knows_only_strangers; i++)
+        n->knows_only_strangers = !c->nodes[i].is_member || node_table_find(t, c->nodes[i].row.id) == NULL;
     node_table_fini(t);
     free(t);
 }
 
-static void read_report(struct census_node *n, struct net_call *call)
+static void read_report(const struct census *c, struct census_node *n, struct net_call *call)
 {
     const struct slice info = bulk_of(call, ASK_INFO);
     const struct slice id = bulk_of(call, ASK_ID).size > 0 ? bulk_of(call, ASK_ID) : info_text_field(info, "node_id");
@@ -170,12 +179,13 @@ static void read_report(struct census_node *n, struct net_call *call)
     }
     if (n->row.id[0] != '\0' && id.size > 0 && !slice_equal(id, slice_str(n->row.id))) {
         snprintf(n->problem, sizeof n->problem, "another node answers at its address");
+        n->row.has_lost_address = true;
         return;
     }
     if (!n->is_member)
-        read_own_row(n, bulk_of(call, ASK_NODES));
+        read_own_row(c, n, bulk_of(call, ASK_NODES));
     if (n->row.id[0] == '\0')
-        info_text_copy(n->row.id, sizeof n->row.id, id);
+        (void)node_table_read_id(id, n->row.id);
     n->answered = true;
     n->latency_us = call->elapsed_us;
     memcpy(n->ip, call->ip, sizeof n->ip);
@@ -204,7 +214,7 @@ static enum err ask_all(const struct admin *a, const struct census_options *o, s
         }
         if (next->error == ERR_CLOSED)
             e = net_call_result(next);
-        read_report(&c->nodes[i], next);
+        read_report(c, &c->nodes[i], next);
         net_call_fini(next++);
     }
     free(calls);
@@ -274,6 +284,7 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
     for (size_t i = 0; i < t->count; i++)
         if (t->rows[i].is_myself || is_process(&c->nodes[i], bulk_of(seed, ASK_INFO)))
             c->seed = i;
+    census_make_inventory(c, t);
     return OK;
 }
 
@@ -307,6 +318,7 @@ void census_free(struct census *c)
         return;
     for (size_t i = 0; i < c->count; i++)
         node_fini(&c->nodes[i]);
+    inventory_fini(&c->inventory);
     free(c->nodes);
     free(c->candidates);
     free(c);

@@ -6,6 +6,7 @@
 
 #include "cluster/admin/admin.h"
 #include "cluster/admin/node_table.h"
+#include "cluster/plan/inventory.h"
 
 struct census_options {
     const struct net_endpoint *seeds; /* the first of them that knows of slots names the members, or else the first that answers */
@@ -25,6 +26,7 @@ struct census_node {
     struct net_endpoint endpoint; /* where to call it; the port is 0 if it has no address */
     struct node_row row;          /* as the seed lists it, or as a candidate lists itself */
     bool is_member;               /* the seed lists it */
+    bool knows_only_strangers;    /* a candidate that knows other nodes, but no member */
 
     bool answered;
     char problem[NET_CALL_PROBLEM_SIZE]; /* why it has not answered */
@@ -36,6 +38,7 @@ struct census_node {
 
 struct census {
     enum census_kind kind;
+    struct inventory inventory;
     struct census_node *nodes; /* in the order of the inventory's nodes */
     size_t count;
     size_t seed;        /* the node whose list was used */
@@ -55,6 +58,9 @@ enum census_kind census_kind_of(struct slice info);
 
 /* Whether this is the node's address, by IP address or by host name. */
 bool census_node_is_at(const struct census_node *n, const struct net_endpoint *address);
+
+/* Whether a member has been reset, and the others have yet to forget it. */
+bool census_node_has_left(const struct census *c, const struct census_node *n);
 
 /* Whether an item of CLUSTER GETSLOTMIGRATIONS has not ended yet. */
 bool census_migration_is_running(const struct answer *migration);

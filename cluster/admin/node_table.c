@@ -47,7 +47,7 @@ static enum err add_row(struct node_table *t, const struct node_row *row)
     return OK;
 }
 
-static bool read_id(struct slice text, char out[NODE_TABLE_ID_SIZE])
+bool node_table_read_id(struct slice text, char out[NODE_TABLE_ID_SIZE])
 {
     for (size_t i = 0; i < text.size; i++)
         if (!isalnum(text.data[i]))
@@ -121,17 +121,19 @@ static enum err read_line(struct node_table *t, struct slice line)
 
     for (size_t i = 0; i < FIELDS; i++)
         fields[i] = info_text_take(&line, ' ');
-    if (fields[LINK].size == 0 || !read_id(fields[ID], row.id))
+    if (fields[LINK].size == 0 || !node_table_read_id(fields[ID], row.id))
         return malformed("line");
     if (info_text_lists(fields[FLAGS], "handshake")) {
         t->handshakes++;
         return OK;
     }
     read_address(fields[ADDRESS], &row);
-    (void)read_id(fields[MASTER], row.master);
+    (void)node_table_read_id(fields[MASTER], row.master);
     row.is_myself = info_text_lists(fields[FLAGS], "myself");
     row.is_master = info_text_lists(fields[FLAGS], "master");
-    row.is_failed = info_text_lists(fields[FLAGS], "fail") || info_text_lists(fields[FLAGS], "noaddr");
+    row.has_lost_address = info_text_lists(fields[FLAGS], "noaddr");
+    row.is_failed = info_text_lists(fields[FLAGS], "fail") || row.has_lost_address;
+    (void)num_parse_u64(fields[slice_is(fields[PING], "0") ? PONG : PING], &row.silent_since_ms);
     row.is_suspected = info_text_lists(fields[FLAGS], "fail?");
     row.never_fails_over = info_text_lists(fields[FLAGS], "nofailover");
     TRY(add_row(t, &row));
@@ -172,7 +174,7 @@ static enum err add_shard(struct node_table *t, const struct answer *shard)
         struct node_row row = {.is_master = slice_is(text_of(n, "role"), "master"),
                                .is_failed = slice_starts(text_of(n, "health"), "fail")};
 
-        if (!read_id(text_of(n, "id"), row.id))
+        if (!node_table_read_id(text_of(n, "id"), row.id))
             return malformed("ID");
         read_host(text_of(n, "ip"), row.endpoint.host);
         read_host(text_of(n, "hostname"), row.hostname);
@@ -223,7 +225,7 @@ static enum err read_group_node(struct node_table *t, struct slice line, bool tl
         return malformed("address");
     row.listed_port = row.endpoint.port;
     row.endpoint.port = port != 0 ? port : row.listed_port;
-    (void)read_id(info_text_item(line, "id"), row.id);
+    (void)node_table_read_id(info_text_item(line, "id"), row.id);
     row.is_master = info_text_lists(line, "role=master");
     row.is_witness = info_text_lists(line, "role=witness");
     row.is_failed = !info_text_lists(line, "reachable=1");

@@ -16,6 +16,8 @@ struct node_row {
     char hostname[NET_HOST_SIZE], zone[NET_HOST_SIZE];
     unsigned shard; /* its number in CLUSTER SHARDS, from 1; 0 if it is not known */
     unsigned slot_count;
+    uint64_t silent_since_ms; /* the Unix time of its last PONG, or of an unanswered PING after that */
+    bool has_lost_address;    /* another node has answered there */
     bool is_myself, is_master, is_witness, is_failed, is_suspected, is_in_sync, never_fails_over, has_open_slots;
 };
 
@@ -32,6 +34,9 @@ enum err node_table_read_group(struct node_table *t, struct slice info, bool tls
 
 /* Fills an empty table. To the rows of CLUSTER NODES it only adds the zone, the shard and the port. */
 enum err node_table_read_shards(struct node_table *t, const struct answer *shards, bool tls) WARN_UNUSED;
+
+/* Returns false, and leaves `out` alone, if the text is no node ID. */
+bool node_table_read_id(struct slice text, char out[NODE_TABLE_ID_SIZE]);
 
 /* These return NULL if there is no such row. */
 struct node_row *node_table_find(const struct node_table *t, const char *id);

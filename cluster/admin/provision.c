@@ -12,14 +12,11 @@ enum { SETTINGS, USERS, ACL_FILE };
 
 static const char *const SAVE_CONFIG[] = {"CONFIG", "REWRITE"}, *const SAVE_USERS[] = {"ACL", "SAVE"};
 
-/* Sends the call's commands, if it has any, and frees them. */
-static enum err apply(const struct admin *a, struct net_call *change, const char *const save[2])
+static enum err add_saving(const struct admin *a, struct net_call *change, const char *const save[2])
 {
     struct net_call trial = {.to = change->to, .login_is_optional = true};
     enum err e;
 
-    if (change->count == 0)
-        return OK;
     net_call_add_str(&trial, save, 2);
     a->call(a->context, &trial, 1);
     e = net_call_result(&trial);
@@ -31,12 +28,23 @@ static enum err apply(const struct admin *a, struct net_call *change, const char
     } else {
         e = err_context(e, "the node cannot save its users and settings");
     }
+    net_call_fini(&trial);
+    return e;
+}
+
+/* Sends the call's commands, if it has any, and frees them. */
+static enum err apply(const struct admin *a, struct net_call *change, const char *const save[2])
+{
+    enum err e;
+
+    if (change->count == 0)
+        return OK;
+    e = a->never_saves ? OK : add_saving(a, change, save);
     if (e == OK) {
         change->login_is_optional = true;
         a->call(a->context, change, 1);
         e = net_call_result(change);
     }
-    net_call_fini(&trial);
     net_call_fini(change);
     return e;
 }

@@ -28,7 +28,8 @@ static msec_t time_left(const struct waiter *w, msec_t now_ms)
 enum err waiter_pause(struct waiter *w, const char *format, ...)
 {
     const struct admin *a = w->admin;
-    const msec_t now_ms = a->now_ms(a->context), patience_ms = a->patience_ms != 0 ? a->patience_ms : ADMIN_PATIENCE_MS;
+    const msec_t now_ms = a->now_ms(a->context), longest_ms = a->patience_ms != 0 ? a->patience_ms : ADMIN_PATIENCE_MS;
+    const msec_t patience_ms = w->patience_ms != 0 && w->patience_ms < longest_ms ? w->patience_ms : longest_ms;
     char what[NET_CALL_PROBLEM_SIZE];
     va_list arguments;
 

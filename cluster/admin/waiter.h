@@ -9,6 +9,7 @@
 /* A waiter begins as {.admin = a}. */
 struct waiter {
     const struct admin *admin;
+    msec_t patience_ms;               /* optional: it is used if it is shorter than the admin's */
     uint64_t done_bytes, total_bytes; /* set by the caller, if it knows them */
 
     unsigned pauses;

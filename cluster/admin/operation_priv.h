@@ -1,0 +1,59 @@
+/*
+ * operation_priv.h - the changes of which the steps consist. Each may be repeated, and returns when a census would see its result.
+ *
+ * They have the errors of perform_step.
+ */
+#ifndef CAIRN_CLUSTER_ADMIN_OPERATION_PRIV_H
+#define CAIRN_CLUSTER_ADMIN_OPERATION_PRIV_H
+
+#include "cluster/admin/census.h"
+
+enum { OPERATION_GOSSIP_MS = 30000 };
+
+struct operation {
+    const struct admin *admin;
+    const struct census *census;
+    const struct census_node *node;  /* the node that changes */
+    const struct census_node *other; /* the member that it meets, the master that it follows, or the target of its slots */
+    const bool *slots;               /* SLOTS flags */
+    uint64_t later_bytes;            /* of the migrations that follow in the same step */
+};
+
+#define ADDRESS_OF(node) NET_ENDPOINT_TEXT(&(node)->endpoint)
+
+/* ---- operation.c ---- */
+
+/* A node that has stopped answering makes the plan stale, so ERR_IO becomes ERR_AGAIN. */
+enum err operation_outcome(enum err e) WARN_UNUSED;
+
+/* Sends a subcommand of CLUSTER, guarded if the node has guards. A refusal for the node's present state is ERR_AGAIN. */
+enum err operation_send(const struct operation *op, const struct census_node *to, const char *const *words, size_t count) WARN_UNUSED;
+
+/* The same for a subcommand that deletes the data of op->node. The node must still have the master that the census found. */
+enum err operation_send_in_role(const struct operation *op, const char *subcommand, const char *argument) WARN_UNUSED;
+
+/* Waits until the condition holds in the list of nodes of the seed, and of the operation's nodes. ERR_BUSY: it did not in time. */
+typedef bool operation_condition(const struct operation *op, const struct node_table *view);
+enum err operation_await(const struct operation *op, const char *what, msec_t timeout_ms, operation_condition *holds) WARN_UNUSED;
+
+/* Asks for one section of INFO. It frees what *out held before. */
+enum err operation_info(const struct operation *op, const struct census_node *n, const char *section, struct answer *out) WARN_UNUSED;
+
+/* Copies users and settings. */
+enum err operation_provision(const struct operation *op, const struct census_node *from, const struct census_node *to) WARN_UNUSED;
+
+/* ---- members.c ---- */
+
+enum err operation_join(const struct operation *op) WARN_UNUSED;
+enum err operation_replicate(const struct operation *op) WARN_UNUSED;
+enum err operation_await_copy(const struct operation *op) WARN_UNUSED;
+enum err operation_fail_over(const struct operation *op) WARN_UNUSED;
+enum err operation_remove(const struct operation *op) WARN_UNUSED;
+
+/* ---- slots.c ---- */
+
+enum err operation_assign(const struct operation *op) WARN_UNUSED;
+enum err operation_await_migrations(const struct operation *op) WARN_UNUSED;
+enum err operation_move(const struct operation *op) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,170 @@
+/*
+ * perform.c - the operations of each kind of step, and the check that the cluster has come to rest.
+ */
+#include "cluster/admin/perform.h"
+
+#include "base/alloc.h"
+#include "cluster/admin/info_text.h"
+#include "cluster/admin/operation_priv.h"
+
+enum { VIEWS_AT_ONCE = 32 };
+
+static const struct census_node *node_at(const struct census *c, size_t index)
+{
+    return index < c->count ? &c->nodes[index] : NULL;
+}
+
+/* The node's guard protects the last copy. This keeps a second planner from taking the copies above that. */
+static enum err require_copies(const struct operation *op, const struct plan_step *step)
+{
+    const struct census_node *master = node_at(op->census, step->former_master);
+    struct answer info = {0};
+    unsigned copies = 1;
+
+    if (master == NULL || step->copies_left <= 1)
+        return OK;
+    TRY(operation_info(op, master, "replication", &info));
+    for (struct slice rest = buf_slice(&info.text); rest.size > 0;)
+        copies += info_text_lists(info_text_take(&rest, '\n'), "state=online");
+    answer_free(&info);
+    if (copies < step->copies_left + op->census->inventory.nodes[step->node].complete)
+        return err_set(ERR_AGAIN, "the shard of %s has fewer copies than the plan expects", ADDRESS_OF(master));
+    return OK;
+}
+
+static enum err perform_moves(struct operation op, const struct plan_step *step)
+{
+    bool *slots = xmalloc(SLOTS * sizeof *slots);
+    enum err e = OK;
+
+    op.slots = slots;
+    for (size_t m = 0; m < step->move_count; m++)
+        op.later_bytes += step->moves[m].bytes;
+    for (size_t m = 0; m < step->move_count && e == OK; m++) {
+        const struct plan_move *move = &step->moves[m];
+
+        memset(slots, 0, SLOTS * sizeof *slots);
+        for (unsigned i = 0; i < move->slot_count; i++)
+            slots[move->slots[i]] = true;
+        op.later_bytes -= move->bytes;
+        op.node = &op.census->nodes[step->kind == PLAN_ASSIGN ? move->target : move->source];
+        op.other = step->kind == PLAN_ASSIGN ? NULL : &op.census->nodes[move->target];
+        e = step->kind == PLAN_ASSIGN ? operation_assign(&op) : operation_move(&op);
+    }
+    free(slots);
+    return e;
+}
+
+static enum err perform_wait(const struct operation *op, const struct plan_step *step)
+{
+    if (op->node != NULL && info_text_is(census_info(op->node), "master_link_status", "down"))
+        return operation_await_copy(op);
+    for (size_t i = 0; op->node != NULL && i < op->node->migrations.count; i++)
+        if (census_migration_is_running(&op->node->migrations.items[i]))
+            return operation_await_migrations(op);
+    return err_set(ERR_AGAIN, "%s", step->text);
+}
+
+enum err perform_step(const struct admin *a, const struct census *c, const struct plan_step *step)
+{
+    const struct operation op = {.admin = a, .census = c, .node = node_at(c, step->node), .other = node_at(c, step->other)};
+
+    switch (step->kind) {
+    case PLAN_DONE:
+        return OK;
+    case PLAN_WAIT:
+        return perform_wait(&op, step);
+    case PLAN_JOIN:
+        return operation_join(&op);
+    case PLAN_ASSIGN:
+    case PLAN_MOVE:
+        return perform_moves(op, step);
+    case PLAN_REPLICATE:
+        TRY(require_copies(&op, step));
+        return operation_replicate(&op);
+    case PLAN_FAILOVER:
+        return operation_fail_over(&op);
+    case PLAN_REMOVE:
+        TRY(require_copies(&op, step));
+        return operation_remove(&op);
+    case PLAN_REFUSED:
+    case PLAN_RESTART:
+        break;
+    }
+    return err_set(ERR_INVALID, "%s", step->text);
+}
+
+/* ---- Settling ---- */
+
+static bool takes_part(const struct census *c, const struct census_node *n)
+{
+    return n->is_member && n->answered && !census_node_has_left(c, n);
+}
+
+static enum err check_report(const struct census *c, size_t index, bool all_answer)
+{
+    const struct census_node *n = &c->nodes[index];
+    const struct risk_list *witnesses = &c->inventory.nodes[index].witnesses;
+
+    if (info_text_is(census_info(n), "cluster_state", "fail") || info_text_is(census_info(n), "group_state", "waiting"))
+        return err_set(ERR_AGAIN, "%s does not serve yet", ADDRESS_OF(n));
+    if (all_answer && n->row.slot_count > 0 && info_text_is(census_info(n), "sync_state", "starting"))
+        return err_set(ERR_AGAIN, "%s is still starting synchronous replication", ADDRESS_OF(n));
+    for (unsigned i = 0; i < witnesses->count && n->row.slot_count > 0; i++)
+        if (witnesses->nodes[i] == INVENTORY_NONE)
+            return err_set(ERR_AGAIN, "%s has not replaced a removed witness yet", ADDRESS_OF(n));
+    return OK;
+}
+
+static enum err check_view(const struct census *c, const struct net_call *call, struct node_table *view)
+{
+    TRY(operation_outcome(net_call_result(call)));
+    TRY(node_table_read_nodes(view, buf_slice(&net_call_reply(call, 0)->text)));
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
+        const struct node_row *row = node_table_find(view, n->row.id);
+
+        if (takes_part(c, n) && (row == NULL || row->is_failed || row->is_suspected || row->slot_count != n->row.slot_count ||
+                                 strcmp(row->master, n->row.master) != 0))
+            return err_set(ERR_AGAIN, "%s does not see %s in its present role yet", NET_ENDPOINT_TEXT(&call->to), ADDRESS_OF(n));
+    }
+    return OK;
+}
+
+static enum err check_views(const struct admin *a, const struct census *c, size_t first)
+{
+    struct net_call *calls = xcalloc(VIEWS_AT_ONCE, sizeof *calls);
+    struct node_table *view = xcalloc(1, sizeof *view);
+    size_t count = 0;
+    enum err e = OK;
+
+    for (size_t i = first; i < c->count && i < first + VIEWS_AT_ONCE; i++) {
+        if (!takes_part(c, &c->nodes[i]))
+            continue;
+        calls[count].to = c->nodes[i].endpoint;
+        NET_CALL_ADD(&calls[count++], "CLUSTER", "NODES");
+    }
+    a->call(a->context, calls, count);
+    for (size_t i = 0; i < count; i++) {
+        if (e == OK)
+            e = check_view(c, &calls[i], view);
+        node_table_fini(view);
+        net_call_fini(&calls[i]);
+    }
+    free(view);
+    free(calls);
+    return e;
+}
+
+enum err perform_check_settled(const struct admin *a, const struct census *c)
+{
+    bool all_answer = true;
+
+    for (size_t i = 0; i < c->count; i++)
+        all_answer &= !c->nodes[i].is_member || takes_part(c, &c->nodes[i]);
+    for (size_t i = 0; i < c->count; i++)
+        if (takes_part(c, &c->nodes[i]))
+            TRY(check_report(c, i, all_answer));
+    for (size_t first = 0; first < c->count && c->kind == CENSUS_CLUSTER; first += VIEWS_AT_ONCE)
+        TRY(check_views(a, c, first));
+    return OK;
+}

@@ -1,0 +1,327 @@
+/*
+ * regroup.c - two lists in turn: the first adds the new nodes and drops the dead ones that leave, and the second drops the others.
+ *
+ * The master gets each list last. Until then nothing has changed for the group, and a second run begins from the same list.
+ */
+#include "cluster/admin/regroup.h"
+
+#include "cluster/admin/info_text.h"
+#include "cluster/admin/operation_priv.h"
+#include "cluster/admin/provision.h"
+#include "cluster/admin/waiter.h"
+
+#include <stdio.h>
+
+enum { NODES_MIN = 3, NODES_MAX = 7, DATA_NODES_MIN = 2, ENTRIES_MAX = 2 * NODES_MAX, LIST_SIZE = ENTRIES_MAX * NET_ENDPOINT_TEXT_SIZE };
+
+struct entry {
+    struct net_endpoint listed;
+    const struct census_node *node;
+    bool is_witness, joins, leaves;
+    bool is_listed; /* in the list that is being applied */
+};
+
+struct change {
+    const struct admin *admin;
+    const struct regroup *wanted;
+    struct census *census;
+    const struct census_node *master;
+    struct entry entries[ENTRIES_MAX];
+    size_t count;
+};
+
+/* ---- The present state ---- */
+
+static enum err find_master(struct change *c)
+{
+    const struct census_options options = {
+        .seeds = &c->wanted->seed, .seed_count = 1, .candidates = c->wanted->joining, .candidate_count = c->wanted->joining_count};
+    struct waiter w = {.admin = c->admin, .patience_ms = OPERATION_GOSSIP_MS};
+    char why[NET_CALL_PROBLEM_SIZE];
+
+    for (;;) {
+        TRY(census_take(c->admin, &options, &c->census));
+        if (c->census->kind != CENSUS_GROUP)
+            return err_set(ERR_INVALID, "%s is not a node of a group", NET_ENDPOINT_TEXT(&c->wanted->seed));
+        for (size_t i = 0; i < c->census->count; i++) {
+            c->master = &c->census->nodes[i];
+            if (c->master->is_member && info_text_is(census_info(c->master), "group_role", "master"))
+                return OK;
+        }
+        info_text_copy(why, sizeof why, info_text_field(census_info(&c->census->nodes[c->census->seed]), "group_waiting_for"));
+        census_free(c->census);
+        c->census = NULL;
+        TRY(waiter_pause(&w, "the group has no master. %s", why));
+    }
+}
+
+static struct slice setting_of(const struct answer *settings, const char *name)
+{
+    const struct answer *value = answer_field(settings, name);
+
+    return slice_str(value != NULL ? answer_text(value) : "");
+}
+
+static bool lists(struct slice list, const struct census_node *n)
+{
+    struct net_endpoint address;
+
+    while (list.size > 0)
+        if (net_endpoint_parse(info_text_take(&list, ' '), &address) && census_node_is_at(n, &address))
+            return true;
+    return false;
+}
+
+static enum err inspect_new_node(const struct change *c, struct entry *entry)
+{
+    const struct slice info = census_info(entry->node), group = census_info(c->master), id = info_text_field(info, "group_id");
+    struct net_call call = {.to = entry->node->endpoint, .login_is_optional = true};
+    enum err e;
+
+    if (!entry->node->answered)
+        return err_set(ERR_INVALID, "%s: %s", ADDRESS_OF(entry->node), entry->node->problem);
+    if (!slice_equal(info_text_field(info, "group_name"), info_text_field(group, "group_name")))
+        return err_set(ERR_INVALID, "%s was not started with the group-name of this group", ADDRESS_OF(entry->node));
+    if (id.size > 0 ? !slice_equal(id, info_text_field(group, "group_id")) : slice_contains(info, ":keys="))
+        return err_set(ERR_INVALID, "%s has keys or belongs to another group: start it with an empty data directory",
+                       ADDRESS_OF(entry->node));
+    NET_CALL_ADD(&call, "CONFIG", "GET", "group-witnesses");
+    c->admin->call(c->admin->context, &call, 1);
+    e = net_call_result(&call);
+    entry->is_witness |= lists(setting_of(net_call_reply(&call, 0), "group-witnesses"), entry->node);
+    net_call_fini(&call);
+    return e;
+}
+
+static enum err add_entry(struct change *c, size_t index, const struct answer *settings)
+{
+    const struct census_node *n = &c->census->nodes[index];
+    struct entry entry = {.listed = n->endpoint, .node = n, .is_witness = lists(setting_of(settings, "group-witnesses"), n)};
+
+    if (n->is_member)
+        entry.listed.port = n->row.listed_port;
+    for (size_t i = 0; i < c->wanted->joining_count; i++)
+        entry.joins |= c->census->candidates[i] == index;
+    for (size_t i = 0; i < c->wanted->leaving_count; i++)
+        entry.leaves |= !entry.joins && census_node_is_at(n, &c->wanted->leaving[i]);
+    entry.is_listed = entry.joins || lists(setting_of(settings, "group-nodes"), n);
+    entry.leaves |= !entry.is_listed;
+    if (c->count == ENTRIES_MAX)
+        return err_set(ERR_INVALID, "a group has at most %d nodes", NODES_MAX);
+    if (entry.joins)
+        TRY(inspect_new_node(c, &entry));
+    c->entries[c->count++] = entry;
+    return OK;
+}
+
+/* A seed with an older list than the master's would make a node drop out unasked. */
+static enum err require_all_known(const struct change *c, struct slice list)
+{
+    while (list.size > 0) {
+        const struct slice address = info_text_take(&list, ' ');
+        bool known = false;
+
+        for (size_t i = 0; i < c->count; i++)
+            known |= lists(address, c->entries[i].node);
+        if (!known)
+            return err_set(ERR_INVALID, "%s has another group-nodes than the master: name the master %s instead",
+                           NET_ENDPOINT_TEXT(&c->wanted->seed), ADDRESS_OF(c->master));
+    }
+    return OK;
+}
+
+static enum err read_entries(struct change *c)
+{
+    struct answer settings;
+    enum err e = OK;
+
+    TRY(ADMIN_ASK(c->admin, &c->master->endpoint, &settings, "CONFIG", "GET", "group-*"));
+    for (size_t i = 0; i < c->census->count && e == OK; i++)
+        e = add_entry(c, i, &settings);
+    if (e == OK)
+        e = require_all_known(c, setting_of(&settings, "group-nodes"));
+    answer_free(&settings);
+    return e;
+}
+
+static bool will_have_copy(const struct entry *e)
+{
+    return !e->leaves && !e->is_witness && e->node->answered && (e->joins || e->node->row.is_in_sync);
+}
+
+static enum err require_safe(const struct change *c)
+{
+    const uint64_t min_copies = info_text_number(census_info(c->master), "sync_min_copies");
+    unsigned nodes = 0, data_nodes = 0, running = 0, copies = 0;
+    bool loses_copy = false;
+
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
+        nodes += !e->leaves;
+        data_nodes += !e->leaves && !e->is_witness;
+        running += !e->leaves && e->node->answered;
+        copies += will_have_copy(e);
+        loses_copy |= e->leaves && e->node->row.is_in_sync;
+    }
+    if (nodes < NODES_MIN || nodes > NODES_MAX || data_nodes < DATA_NODES_MIN)
+        return err_set(ERR_INVALID, "a group needs %d to %d nodes, at least %d of them with data, but this one would have %u and %u",
+                       NODES_MIN, NODES_MAX, DATA_NODES_MIN, nodes, data_nodes);
+    if (running <= nodes / 2)
+        return err_set(ERR_INVALID, "only %u of the %u nodes that would remain are running, which is no majority", running, nodes);
+    if (loses_copy && (copies < DATA_NODES_MIN || copies < min_copies))
+        return err_set(ERR_INVALID, "too few of the nodes that would remain are in sync (%u)", copies);
+    return OK;
+}
+
+/* ---- Applying a list ---- */
+
+static void print_list(const struct change *c, bool only_witnesses, char out[LIST_SIZE])
+{
+    size_t size = 0;
+
+    out[0] = '\0';
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
+        if (e->is_listed && (e->is_witness || !only_witnesses) && size < LIST_SIZE)
+            size += (size_t)snprintf(out + size, LIST_SIZE - size, "%s%s", size > 0 ? " " : "", NET_ENDPOINT_TEXT(&e->listed));
+}
+
+static enum err send_list(const struct change *c, const struct census_node *n)
+{
+    char nodes[LIST_SIZE], witnesses[LIST_SIZE];
+
+    if (!n->answered) {
+        admin_warn(c->admin, "%s does not answer and keeps its old group-nodes: repeat this change when it is back", ADDRESS_OF(n));
+        return OK;
+    }
+    print_list(c, false, nodes);
+    print_list(c, true, witnesses);
+    return provision_set(c->admin, &n->endpoint, NET_WORDS("group-nodes", nodes, "group-witnesses", witnesses, "group-bootstrap", "no"));
+}
+
+/* Whether the master's record has the new nodes, and none that are unlisted. */
+static bool is_applied(const struct change *c, const struct census *now, struct slice info)
+{
+    const struct slice voters = info_text_field(info, "sync_witness_ids");
+
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
+        const struct census_node *n = NULL;
+
+        for (size_t i = 0; i < now->count; i++)
+            if (census_node_is_at(&now->nodes[i], &e->listed))
+                n = &now->nodes[i];
+        if (!e->is_listed && (n != NULL || info_text_lists(voters, e->node->row.id)))
+            return false;
+        if (e->joins && (n == NULL || !info_text_lists(voters, n->row.id) || !info_text_is(census_info(n), "group_state", "ok")))
+            return false;
+        if (e->joins && !e->is_witness && !info_text_is(census_info(n), "sync_is_member", "1"))
+            return false;
+    }
+    return true;
+}
+
+static enum err await_list(const struct change *c)
+{
+    struct waiter w = {.admin = c->admin};
+    char why[NET_CALL_PROBLEM_SIZE];
+
+    for (;;) {
+        struct census *now;
+        bool done;
+
+        TRY(census_take(c->admin, &(struct census_options){.seeds = &c->master->endpoint, .seed_count = 1}, &now));
+        done = is_applied(c, now, census_info(&now->nodes[now->seed]));
+        info_text_copy(why, sizeof why, info_text_field(census_info(&now->nodes[now->seed]), "group_waiting_for"));
+        w.done_bytes = w.total_bytes = 0;
+        for (size_t i = 0; i < now->count; i++) {
+            w.done_bytes += info_text_number(census_info(&now->nodes[i]), "master_sync_read_bytes");
+            w.total_bytes += info_text_number(census_info(&now->nodes[i]), "master_sync_total_bytes");
+        }
+        census_free(now);
+        if (done)
+            return OK;
+        if (w.done_bytes > 0)
+            waiter_extend(&w);
+        TRY(waiter_pause(&w, "%s",
+                         w.done_bytes > 0 ? "the master sends a full sync"
+                         : why[0] != '\0' ? why
+                                          : "the group changes its nodes"));
+    }
+}
+
+static void announce(const struct change *c, const char *action, const char *subject)
+{
+    struct buf text = {0};
+
+    buf_append_format(&text, "%s %s.%c", action, subject, '\0');
+    c->wanted->announce(c->wanted->context, (const char *)text.data);
+    buf_free(&text);
+}
+
+static enum err apply_list(const struct change *c)
+{
+    char nodes[LIST_SIZE];
+
+    print_list(c, false, nodes);
+    announce(c, "Set group-nodes to", nodes);
+    if (c->wanted->simulate)
+        return OK;
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
+        if (e->joins && !e->node->row.is_in_sync)
+            TRY(provision_settings(c->admin,
+                                   &(struct provision){.from = &c->master->endpoint, .to = &e->node->endpoint, .is_group = true}));
+        if (e->is_listed && e->node != c->master)
+            TRY(send_list(c, e->node));
+    }
+    TRY(send_list(c, c->master));
+    return await_list(c);
+}
+
+static enum err hand_over(struct change *c)
+{
+    enum err e = err_set(ERR_AGAIN, "no node can take over from the master");
+
+    for (const struct entry *to = c->entries; to < c->entries + c->count && e == ERR_AGAIN; to++) {
+        if (!will_have_copy(to))
+            continue;
+        announce(c, "Fail over to", NET_ENDPOINT_TEXT(&to->listed));
+        e = c->wanted->simulate
+                ? OK
+                : operation_fail_over(&(struct operation){.admin = c->admin, .census = c->census, .node = to->node, .other = c->master});
+        if (e == OK)
+            c->master = to->node;
+    }
+    return e;
+}
+
+static enum err run(struct change *c)
+{
+    bool master_leaves = false, some_leave_later = false;
+    unsigned listed = 0;
+
+    TRY(find_master(c));
+    TRY(read_entries(c));
+    TRY(require_safe(c));
+    for (struct entry *e = c->entries; e < c->entries + c->count; e++) {
+        e->is_listed &= !e->leaves || e->node->answered;
+        listed += e->is_listed;
+        some_leave_later |= e->leaves && e->is_listed;
+        master_leaves |= e->leaves && e->node == c->master;
+    }
+    if (listed > NODES_MAX)
+        return err_set(ERR_INVALID, "a group has at most %d nodes at a time: remove a node first", NODES_MAX);
+    if (some_leave_later && c->wanted->joining_count > 0)
+        TRY(apply_list(c));
+    if (master_leaves)
+        TRY(hand_over(c));
+    for (struct entry *e = c->entries; e < c->entries + c->count; e++)
+        e->is_listed = !e->leaves;
+    return apply_list(c);
+}
+
+enum err regroup_run(const struct admin *a, const struct regroup *r)
+{
+    struct change c = {.admin = a, .wanted = r};
+    const enum err e = run(&c);
+
+    census_free(c.census);
+    return e;
+}
