@@ -6,6 +6,9 @@ add_executable(cairn-cluster
     check_command.c
     config_command.c
     lockout.c
+    reshape.c
+    restart.c
+    restart_record.c
     rollout.c
     session.c
     settings.c

@@ -28,6 +28,11 @@ static const struct option_row basic_rows[] = {
 
 /* New options belong here. */
 static const struct option_row further_rows[] = {
+    {"--shards", NULL, OPTION_TEXT, &given.shards, "N", "the number of shards afterwards (default: as many as the nodes make)"},
+    {"--replica-of", NULL, OPTION_TEXT, &given.replica_of, "ID", "add: make the new nodes replicas in this node's shard"},
+    {"--force", NULL, OPTION_FLAG, &given.force, NULL, "accept an outage, or fewer copies or zones, but never the loss of data"},
+    {"--command", NULL, OPTION_TEXT, &given.restart_command, "COMMAND", "restart: a shell command for $CAIRN_NODE_HOST, $CAIRN_NODE_PORT"},
+    {"--start-over", NULL, OPTION_FLAG, &given.start_over, NULL, "restart: include the nodes that an interrupted run has restarted"},
     {"--json", NULL, OPTION_FLAG, &given.json, NULL, "check: print the findings as JSON"},
     {"--accept", NULL, OPTION_LIST, &given.accepted, "CHECK,...", "check: the findings of these checks do not count"},
     {"--copies", NULL, OPTION_TEXT, &given.copies, "N", "the number of copies of each shard, including its master"},
@@ -36,7 +41,7 @@ static const struct option_row further_rows[] = {
     {"--disk-free", NULL, OPTION_TEXT, &given.disk_free, "PERCENT", "check: how much of each disk must be free (default: 10)"},
     {"--file", NULL, OPTION_TEXT, &given.file, "FILE",
      "config, acl: further arguments, such as passwords, one per line; - is the standard input"},
-    {"--no-save", NULL, OPTION_FLAG, &given.no_save, NULL, "config, acl: change the running nodes, but not their files"},
+    {"--no-save", NULL, OPTION_FLAG, &given.no_save, NULL, "change the running nodes, but not their files"},
     {"--version", NULL, OPTION_FLAG, &wants_version, NULL, "print the version"},
 };
 

@@ -18,6 +18,10 @@ struct arguments {
     bool ask_password, simulate;
     msec_t timeout_ms; /* -1 if it was not given */
 
+    /* create, add, remove, replace and restart */
+    const char *shards, *replica_of, *restart_command;
+    bool force, start_over;
+
     /* move and rebalance */
     const char *from, *to;
     long slots;

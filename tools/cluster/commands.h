@@ -31,4 +31,11 @@ enum err rebalance_command(struct session *s, const struct arguments *a) WARN_UN
 enum err cancel_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 enum err verify_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 
+/* reshape.c and restart.c */
+enum err create_command(struct session *s, const struct arguments *a);
+enum err add_command(struct session *s, const struct arguments *a);
+enum err remove_command(struct session *s, const struct arguments *a);
+enum err replace_command(struct session *s, const struct arguments *a);
+enum err restart_command(struct session *s, const struct arguments *a);
+
 #endif
