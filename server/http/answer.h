@@ -9,6 +9,8 @@
 #include "base/buf.h"
 #include "base/slice.h"
 
+#include <stdatomic.h>
+
 struct node;
 struct slot_sizes;
 struct workers;
@@ -17,6 +19,7 @@ struct http_request {
     struct node *node;
     struct workers *workers;
     struct slot_sizes *sizes;    /* slots.h */
+    atomic_uint *censuses;       /* how many requests of advice.c are running */
     struct buf *body;            /* of a POST */
     const char *user, *password; /* of the Basic scheme; NULL: none were sent */
     struct slice below; /* what the path has behind the page's own, decoded */
@@ -49,6 +52,8 @@ http_page http_health, http_live, http_ready;
 http_page http_cluster_info, http_cluster_nodes, http_cluster_node, http_cluster_slots, http_key_slot;
 /* metrics.c, slots.c */
 http_page http_metrics, http_slots;
+/* advice.c */
+http_page http_check, http_rebalance;
 /* console.c */
 http_page http_console, http_commands;
 

@@ -46,6 +46,7 @@ struct http {
     struct slot_sizes *sizes;
     struct certificates *certificates; /* NULL without metrics-tls */
     struct http_connections *connections;
+    atomic_uint censuses;
 };
 
 /* What libmicrohttpd keeps for us with each connection. */
@@ -76,6 +77,8 @@ static const struct route {
     {"/redis-cluster/slots", GUARDED, false, http_cluster_slots, "who has which slots"},
     {"/redis-cluster/key-slot", GUARDED, false, http_key_slot, "?key=KEY: slot and node of a key"},
     {"/console/commands", COMMANDS, false, http_commands, "commands of the console (POST)"},
+    {"/console/check", COMMANDS, false, http_check, "findings for the console (POST)"},
+    {"/console/rebalance", COMMANDS, false, http_rebalance, "the plan of a rebalance for the console (POST)"},
     {"/console", OPEN, true, http_console, "the cluster in a browser"},
 };
 
@@ -135,7 +138,7 @@ static bool is_resp(struct MHD_Connection *c)
     return type != NULL && strcmp(type, "application/x-resp") == 0;
 }
 
-static void take_commands(const struct http *h, struct http_request *r, const struct incoming *in, struct http_answer *a)
+static void take_commands(const struct http *h, struct http_request *r, const struct incoming *in, struct http_answer *a, http_page *page)
 {
     char *password = NULL, *user = MHD_basic_auth_get_username_password(r->connection, &password);
     unsigned refused = user == NULL ? access_refusal(r)
@@ -152,12 +155,12 @@ static void take_commands(const struct http *h, struct http_request *r, const st
     else if (in->too_large)
         http_refuse(a, MHD_HTTP_CONTENT_TOO_LARGE, "Commands may have 1 MB in one request.");
     else
-        http_commands(r, a);
+        page(r, a);
     MHD_free(user);
     MHD_free(password);
 }
 
-static void fill_in(const struct http *h, struct MHD_Connection *c, const char *path, const char *method, struct incoming *in,
+static void fill_in(struct http *h, struct MHD_Connection *c, const char *path, const char *method, struct incoming *in,
                     struct http_answer *a)
 {
     struct http_request r = {.node = h->node, .workers = h->workers, .sizes = h->sizes, .body = &in->body, .connection = c};
@@ -172,13 +175,14 @@ static void fill_in(const struct http *h, struct MHD_Connection *c, const char *
         http_refuse(a, MHD_HTTP_SERVICE_UNAVAILABLE, "Too many requests are running. Try again later.");
         return;
     }
+    r.censuses = &h->censuses;
     a->allow = takes ? "POST" : "GET, HEAD";
     if (route == NULL)
         http_refuse(a, MHD_HTTP_NOT_FOUND, "There is no such page; / lists them.");
     else if (takes ? !posts : !gets)
         http_refuse(a, MHD_HTTP_METHOD_NOT_ALLOWED, posts ? "Pages are read with GET." : "This page takes another method.");
     else if (takes)
-        take_commands(h, &r, in, a);
+        take_commands(h, &r, in, a, route->page);
     else if (route->access == GUARDED && (refused = access_refusal(&r)) != 0)
         http_refuse(a, refused, access_refusal_text(refused));
     else

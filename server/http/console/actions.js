@@ -1,7 +1,6 @@
 // @ts-check
 // actions.js - what a signed-in user may start: a failover, a rebalance, RDB files. The server checks the user's rights for each command.
-import {balance, ranges} from "./balance.js";
-import {call} from "./connection.js";
+import {advice, call} from "./connection.js";
 import {byId, element, several} from "./text.js";
 
 /** @typedef {import("./cluster.js").Cluster} Cluster */
@@ -46,22 +45,24 @@ export function failover(cluster, replica) {
 }
 
 /** @param {Cluster} cluster */
-export function rebalance(cluster) {
-    const masters = cluster.masters();
-    if (masters.some((n) => n.state !== "online")) {
-        say("Slots can be rebalanced only while every master is online.");
+export async function rebalance(cluster) {
+    /** @type {{source: string, target: string, slots: number, ranges: number[]}[]} */
+    let moves;
+    try {
+        moves = (await advice("rebalance")).moves;
+    } catch (e) {
+        say(`Refused: ${/** @type {Error} */ (e).message}`);
         return;
     }
-    const steps = balance(masters, cluster.owner);
-    const name = (/** @type {string} */ id) => cluster.node(id)?.address ?? id;
-    if (steps.length === 0) {
+    if (moves.length === 0) {
         say("Every master has its share of the slots.");
         return;
     }
-    const details = steps.map((s) => `${several(s.slots.length, "slot")} from ${name(s.source)} to ${name(s.target)}`);
+    const name = (/** @type {string} */ id) => cluster.node(id)?.address ?? id;
+    const details = moves.map((m) => `${several(m.slots, "slot")} from ${name(m.source)} to ${name(m.target)}`);
     confirmed("Move these slots?", details, async () => {
-        for (const s of steps)
-            await call(s.source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", ...ranges(s.slots), "NODE", s.target);
+        for (const m of moves)
+            await call(m.source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", ...m.ranges, "NODE", m.target);
         return "The moves have begun.";
     });
 }
@@ -88,6 +89,6 @@ export function save(cluster) {
     confirmed("Write an RDB file on each of these masters?", masters.map((n) => n.address), async () => {
         for (const n of masters)
             await call(n.id, "BGSAVE");
-        return "The files are being written; the table of nodes shows when each was finished.";
+        return "The files are being written; the table of backups shows when each was finished.";
     });
 }

@@ -2,7 +2,7 @@
 // cluster.js - what is known of the cluster: nodes, slots, their figures, moves.
 //
 // Each refresh replaces all of it. A figure that a node did not report this time is NaN, never 0 and never its last value.
-import {HttpError, run} from "./connection.js";
+import {HttpError, isSignedIn, run} from "./connection.js";
 import {mapOf, ReplyError} from "./resp.js";
 
 export const SLOTS = 16384;
@@ -18,6 +18,7 @@ const FAILED_NODE_MS = 500; // how long to wait for a node that the cluster has 
  * @typedef {object} Node
  * @property {string} id
  * @property {string} address
+ * @property {string} [zone] as the cluster lists it, which it also does for a node that is down
  * @property {string} role "master" or "replica"; in a replica group also "witness" or "joining"
  * @property {State} state
  * @property {string} reason why the node reported no figures; "" if it did
@@ -104,6 +105,8 @@ export class Cluster {
     mode = "unknown";
     /** Why the mode is unknown. */
     problem = "";
+    /** Whether the node shows nothing until somebody signs in. */
+    needsUser = false;
     /** cluster_state, as the node that served this page sees it. */
     state = "";
     /** @type {Map<string, string>} INFO group of the node that served this page. */
@@ -159,7 +162,9 @@ export class Cluster {
         let replies;
         try {
             replies = await run("", [["CLUSTER", "SHARDS"], ["CLUSTER", "INFO"], ["INFO", "cluster", "group"]]);
+            this.needsUser = false;
         } catch (e) {
+            this.needsUser = !isSignedIn() && e instanceof HttpError && (e.status === 401 || /^(NOAUTH|WRONGPASS)/.test(e.message));
             return this.#forget(e instanceof HttpError ? e.message : "The node that served this page does not answer.");
         }
         const [shards, state, info] = replies;
@@ -280,6 +285,7 @@ function readShards(reply) {
             const host = fields.get("endpoint") || fields.get("ip"), port = fields.get("port") ?? fields.get("tls-port");
             nodes.push({id: fields.get("id"), address: `${host.includes(":") ? `[${host}]` : host}:${port}`, role: fields.get("role"),
                 state: fields.get("health").startsWith("fail") ? "down" : "online", reason: "", shard: number,
+                zone: fields.get("availability-zone"),
                 slots: fields.get("role") === "master" ? slots : 0, offset: fields.get("replication-offset"), info: new Map()});
         }
     });

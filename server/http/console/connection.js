@@ -25,6 +25,18 @@ function basic(name, password) {
     return "Basic " + btoa(Array.from(bytes, (b) => String.fromCharCode(b)).join(""));
 }
 
+/** @param {string} path @param {RequestInit} request */
+async function post(path, request) {
+    /** @type {Record<string, string>} */
+    const headers = {"Content-Type": "application/x-resp"};
+    if (authorization !== "")
+        headers.Authorization = authorization;
+    const answer = await fetch(`/console/${path}`, {method: "POST", headers, ...request});
+    if (!answer.ok)
+        throw new HttpError(answer.status, (await answer.text()).trim());
+    return answer;
+}
+
 /**
  * Runs the commands in their order; one reply for each. node: its id; "" is the node that served the page.
  * @param {string} node @param {Command[]} commands
@@ -33,16 +45,14 @@ function basic(name, password) {
 export async function run(node, commands, {binary = false, limits = {}} = {}) {
     if (commands.length === 0)
         return [];
-    /** @type {Record<string, string>} */
-    const headers = {"Content-Type": "application/x-resp"};
-    if (authorization !== "")
-        headers.Authorization = authorization;
     const query = new URLSearchParams([["node", node], ...Object.entries(limits).map(([name, value]) => [name, String(value)])]);
-    const answer = await fetch(`/console/commands?${query}`,
-        {method: "POST", headers, body: encode(commands), signal: AbortSignal.timeout(10000)});
-    if (!answer.ok)
-        throw new HttpError(answer.status, (await answer.text()).trim());
+    const answer = await post(`commands?${query}`, {body: encode(commands), signal: AbortSignal.timeout(10000)});
     return decode(new Uint8Array(await answer.arrayBuffer()), binary);
+}
+
+/** Findings or a plan, for which the node asks all other nodes. @param {string} path */
+export async function advice(path) {
+    return (await post(path, {signal: AbortSignal.timeout(60000)})).json();
 }
 
 /** One command; its error is thrown. @param {string} node @param {(string | number)[]} words @returns {Promise<Reply>} */

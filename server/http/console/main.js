@@ -1,23 +1,27 @@
 // @ts-check
 // main.js - draws the page again every two seconds: summary, slots, nodes, rates, events, moves; and what signing in adds.
-import {cancelMoves, failover, rebalance, save, say} from "./actions.js";
+import {cancelMoves, rebalance, save, say} from "./actions.js";
 import {KeyBrowser} from "./browse.js";
-import {Cluster, figure, hasReported, isRunning, isSynchronous, keysOf} from "./cluster.js";
+import {Cluster, figure, hasReported, isRunning} from "./cluster.js";
 import {call, isSignedIn, signIn, signOut} from "./connection.js";
 import {Events} from "./events.js";
+import {Findings} from "./findings.js";
 import {clearKeys, showHottest, showLargest, showSlow} from "./keys.js";
+import {drawNodes} from "./nodes.js";
 import {Rates} from "./rates.js";
 import {ownerColour, SlotMap, STRIPES} from "./slot_map.js";
-import {drawSummary, severityOf} from "./summary.js";
-import {button, byId, bytes, count, duration, element, fill, measured, several, unknown} from "./text.js";
+import {drawSummary} from "./summary.js";
+import {byId, bytes, duration, element, fill, several, unknown} from "./text.js";
 
 /** @typedef {import("./cluster.js").Node} Node */
 
 const EVERY_MS = 2000, SLOTS_EVERY = 5; // the figures of single slots are asked for every fifth time, or when the map shows them
+const CHECK_EVERY = 5; // the checks also run when a node changes its state
 
 const cluster = new Cluster();
 const rates = new Rates();
 const events = new Events();
+const findings = new Findings();
 const browser = new KeyBrowser(cluster);
 const map = new SlotMap(byId("map"), showSlot);
 
@@ -56,45 +60,6 @@ function drawLegend() {
     byId("legend").replaceChildren(...marks);
 }
 
-/** @param {Node} n */
-function behind(n) {
-    const master = cluster.master(n.shard);
-    if (n.role !== "replica" || master === undefined || master === n)
-        return "";
-    return measured(hasReported(n) && hasReported(master) ? Math.max(0, master.offset - n.offset) : NaN, bytes);
-}
-
-/** @param {Node} n */
-function membership(n) {
-    if (n.role === "witness")
-        return "holds no data";
-    if (!isSynchronous(n.info))
-        return "";
-    if (n.info.get("sync_is_member") !== "1")
-        return "not in the in-sync set";
-    return n.role === "master" ? `in-sync set of ${n.info.get("sync_members")}` : "in the in-sync set";
-}
-
-/** @param {Node} n */
-function stateCell(n) {
-    const cause = n.state === "sick" ? n.info.get("health_status")?.replace(/_/g, " ").replace(/,/g, ", ") : "";
-    const detail = n.state === "down" ? "" : n.reason || cause || (n.state === "damaged" ? n.info.get("damage_last_error") : membership(n));
-    return element("div", {}, element("span", {className: severityOf(n)}, n.state), detail ? element("small", {}, detail) : "");
-}
-
-function drawNodes() {
-    fill("nodes", cluster.nodes.map((n) => {
-        const replaced = n.role === "master" && cluster.master(n.shard) !== n;
-        return [n.address, replaced ? "former master" : n.role, stateCell(n),
-            n.role === "master" && !replaced && cluster.mode === "cluster" ? count(n.slots) : "", measured(keysOf(n), count),
-            measured(figure(n, "instantaneous_ops_per_sec"), count), measured(figure(n, "used_memory"), bytes),
-            measured(figure(n, "connected_clients"), count), behind(n),
-            measured(figure(n, "rdb_saves"), (saves) => saves > 0 ? since(n, "rdb_last_save_time") : ""),
-            isSignedIn() && n.role === "replica" && n.id !== "" && hasReported(n)
-                ? button(n.id, "Fail over …", () => failover(cluster, n)) : ""];
-    }), "The list of nodes is unknown.");
-}
-
 function drawMoves() {
     const name = (/** @type {string} */ id) => cluster.node(id)?.address ?? id;
     fill("moves", cluster.moves.map((m) => {
@@ -107,20 +72,20 @@ function drawMoves() {
 
 /** @param {Node} n @param {string} field */
 function since(n, field) {
-    return figure(n, field) > 0 ? `${duration(Math.max(0, Date.now() / 1000 - figure(n, field)))} ago` : "";
+    return figure(n, field) > 0 ? `${duration(Math.max(0, Date.now() / 1000 - figure(n, field)))} ago` : "none reported";
 }
 
 function drawBackups() {
-    const rows = cluster.masters().filter((n) => !hasReported(n) || figure(n, "backup_saved_time") + figure(n, "backup_verified_time") > 0
-        || figure(n, "backups_running") > 0 || n.info.get("archive_enabled") === "1").map((n) => {
+    const rows = cluster.nodes.filter((n) => cluster.master(n.shard) === n || figure(n, "rdb_saves") > 0).map((n) => {
         const error = n.info.get("archive_last_error") ?? "", lag = figure(n, "archive_lag_seconds");
         if (!hasReported(n))
-            return [n.address, unknown(), unknown(), unknown()];
+            return [n.address, unknown(), unknown(), unknown(), unknown()];
         return [n.address, figure(n, "backups_running") > 0 ? "running" : since(n, "backup_saved_time"), since(n, "backup_verified_time"),
             n.info.get("archive_enabled") !== "1" ? "off" : error !== "" ? element("span", {className: "bad"}, error)
-                : lag < 0 ? "not yet" : `${duration(lag)} behind`];
+                : lag >= 0 ? `${duration(lag)} behind` : n.role === "master" ? "not yet" : "",
+            figure(n, "rdb_saves") > 0 ? since(n, "rdb_last_save_time") : ""];
     });
-    fill("backups", rows, cluster.mode === "unknown" ? "Unknown." : "No backup has been reported to the nodes since they started.");
+    fill("backups", rows, "Unknown.");
 }
 
 function drawUser() {
@@ -131,13 +96,14 @@ function drawUser() {
 }
 
 function draw() {
+    document.body.className = cluster.needsUser ? "locked" : "";
     drawSummary(cluster);
     byId("slots-section").hidden = byId("moves-section").hidden = cluster.group.size > 0 || !cluster.nodes.some((n) => n.id !== "");
-    byId("nodes").classList.toggle("without-slots", cluster.group.size > 0);
+    byId("nodes").classList.toggle("without-slots", byId("slots-section").hidden);
     map.draw(cluster);
     drawLegend();
     showSlot(map.slot);
-    drawNodes();
+    drawNodes(cluster, findings.roundTrips);
     rates.draw(byId("rates"), cluster.nodes);
     events.draw(cluster);
     drawMoves();
@@ -160,9 +126,19 @@ function update(slots) {
     return updating;
 }
 
+async function check() {
+    if (cluster.needsUser)
+        return;
+    await findings.refresh();
+    drawNodes(cluster, findings.roundTrips);
+}
+
 async function refresh(/** @type {number} */ turn) {
     if (!document.hidden) {
+        const states = () => cluster.nodes.map((n) => n.state).join(), before = states();
         await update(turn % SLOTS_EVERY === 0 || map.by === "keys" || map.by === "commands");
+        if (turn % CHECK_EVERY === 0 || states() !== before)
+            check();
         if (isSignedIn() && turn % SLOTS_EVERY === 0)
             showSlow(cluster);
     }
@@ -179,16 +155,18 @@ byId("user").onsubmit = async (/** @type {Event} */ e) => {
         return;
     }
     drawUser();
+    findings.clear("Checking …");
     await update(true);
-    await Promise.all([showSlow(cluster), showLargest(cluster), showHottest(cluster)]);
+    await Promise.all([check(), showSlow(cluster), showLargest(cluster), showHottest(cluster)]);
 };
 byId("sign-out").onclick = () => {
     signOut();
     say("");
     clearKeys();
     browser.clear();
+    findings.clear("Checking …");
     drawUser();
-    update(true);
+    update(true).then(check);
 };
 byId("by").onchange = () => {
     map.by = byId("by").value;
@@ -209,5 +187,6 @@ byId("save").onclick = () => save(cluster);
 byId("sample").onclick = () => showLargest(cluster);
 byId("sample-hottest").onclick = () => showHottest(cluster);
 browser.clear();
+findings.clear("Checking …");
 drawUser();
 refresh(0);

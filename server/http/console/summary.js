@@ -42,6 +42,8 @@ function groupVerdict(cluster) {
 
 /** The text of the line, and its CSS class. @param {Cluster} cluster @returns {[string, string]} */
 function verdict(cluster) {
+    if (cluster.needsUser)
+        return ["Sign in with the name and password of a database user.", "nothing"];
     if (cluster.mode === "unknown") {
         const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cluster.problem) ? " Sign in as a user who may run INFO and CLUSTER." : "";
         return [`The state is unknown. ${cluster.problem.replace(/\.?$/, ".")}${hint}`, "warning"];

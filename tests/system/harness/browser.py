@@ -42,9 +42,9 @@ class Browser:
             raise AssertionError(f"{request}: {answer['error']}")
         return answer.get("result")
 
-    def open(self, node: Server) -> Page:
+    def open(self, node: Server, query: str = "") -> Page:
         """Returns the page as it is first drawn."""
-        self.do("open", f"http://127.0.0.1:{node.options['metrics_port']}/console")
+        self.do("open", f"http://127.0.0.1:{node.options['metrics_port']}/console{query}")
         return self.wait("the page is drawn", lambda page: page["state"])
 
     def sign_in(self, user: str, password: str) -> None:

@@ -26,6 +26,9 @@ function read() {
       now: figure.querySelector('strong').textContent, note: figure.querySelector('small').textContent,
       points: figure.querySelector('path').getAttribute('d').split(/[ML]/).length - 1}])),
     preview: all('#preview-value li').map((line) => line.textContent),
+    checks: Object.fromEntries(all('#checks li').map((check) => check.textContent.split(': '))),
+    findings: all('#findings li').map((finding) => finding.innerText),
+    visible: document.body.innerText,
     colours,
     everything: document.body.textContent,
   };

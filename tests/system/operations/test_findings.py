@@ -113,7 +113,7 @@ def _() -> None:
             must(node, "CONFIG", "SET", "availability-zone", zone)
         Repository().backup(first)
         check.clean()
-        true(tool(*check.words).endswith("Not in use: witnesses, self-repair, certificates, archive\n6 nodes, no findings.\n"), "the summary")
+        equal(tool(*check.words).splitlines()[1:], ["Not in use: witnesses, self-repair, certificates, archive", "6 nodes, no findings."])
         check.finds("copies", "but should have 3", "--copies", 3)
         report_backup(second, hours_ago=50)
         check.finds("backup", "Other shards have a recent backup", at=second)
