@@ -47,6 +47,7 @@ room(cluster
         ownership/inherit.c
         ownership/missed_claim.c
         ownership/update.c
+        placement/repair_pause.c
         placement/risk.c
         placement/spread.c
         placement/spread_plan.c
@@ -80,6 +81,7 @@ room(cluster
         cron.c
         guard.c
         nodes_conf.c
+        outlook.c
         receive.c
         report.c
         routing.c

@@ -6,6 +6,7 @@
  */
 #include "base/num.h"
 #include "cluster/bus/handshake.h"
+#include "cluster/bus/link.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
@@ -14,8 +15,10 @@
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
+#include "cluster/outlook.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/placement/repair_pause.h"
 #include "cluster/placement/spread.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
@@ -149,6 +152,8 @@ static void reset(struct cluster *c, struct words w)
     c->failover->ballot_count = 0;
     c->failover->reelection = (struct reelection){0};
     c->failover->spread.pause_end = 0;
+    c->bus->repair = (struct repair_pause){0};
+    c->bus->resets++;
     claim_forget_all(c, c->myself);
     handshake_forget_none(c);
     /* If the node crashed before its flush, it would claim the slots of its old keys (S8). They are marked until the step ends. */
@@ -279,6 +284,50 @@ static void failover(struct cluster *c, struct words w)
     }
 }
 
+/* ---- Seeds and self-repair ---- */
+
+/* Unlike MEET, this cannot add a node: if another one answers at the address, dial.c gives the address up again. */
+static void locate(struct cluster *c, struct words w)
+{
+    struct node *n = w.count == 4 ? node_find_slice(c, w.at[0]) : NULL;
+    char ip[CLUSTER_IP_SIZE];
+    uint64_t port, bus;
+
+    if (n == NULL || n == c->myself || !parse_ip(w.at[1], ip) || !num_parse_u64(w.at[2], &port) || !num_parse_u64(w.at[3], &bus) ||
+        port > UINT16_MAX || bus > UINT16_MAX) {
+        command_error(c, "Unknown node or invalid address");
+        return;
+    }
+    command_ok(c);
+    if (!node_is(n, NODE_PFAIL | NODE_FAIL | NODE_NOADDR) || (strcmp(n->ip, ip) == 0 && n->bus_port == bus))
+        return;
+    if (n->out != NULL)
+        link_close(c, n->out);
+    node_set_address(c, n, ip, n->bus_port == bus ? node_base_port(c, n) : (uint16_t)port, node_second_port(c, n), (uint16_t)bus);
+    node_set_flags(c, n, 0, NODE_NOADDR);
+    action_log(c, LOG_NOTICE, "seeds_located node=%.40s address=%s", n->id, ip);
+}
+
+static void repair(struct cluster *c, struct words w)
+{
+    const bool holds = w.count == 2 && slice_is(w.at[0], "hold");
+    uint64_t seconds = 0;
+
+    if (!holds && (w.count != 1 || (!slice_is(w.at[0], "pause") && !slice_is(w.at[0], "resume")))) {
+        command_error(c, "CLUSTER REPAIR takes PAUSE, RESUME or HOLD seconds");
+    } else if (holds && (!num_parse_u64(w.at[1], &seconds) || seconds == 0 || seconds > REPAIR_HOLD_SECONDS_MAX)) {
+        command_error(c, "A hold lasts from 1 to %d seconds", REPAIR_HOLD_SECONDS_MAX);
+    } else if (holds) {
+        repair_pause_hold(c, (msec_t)seconds * 1000);
+        command_done(c);
+    } else {
+        repair_pause_set(c, slice_is(w.at[0], "pause"));
+        command_done(c);
+        if (!outlook_has_majority(c))
+            command_error(c, "This node has saved the request, but reaches no majority of a cluster. The others get it when they connect");
+    }
+}
+
 void command_run(struct cluster *c, const struct cluster_command *command)
 {
     struct words w = {command->argc, command->argv};
@@ -328,6 +377,12 @@ void command_run(struct cluster *c, const struct cluster_command *command)
         break;
     case CLUSTER_CMD_FAILOVER:
         failover(c, w);
+        break;
+    case CLUSTER_CMD_REPAIR:
+        repair(c, w);
+        break;
+    case CLUSTER_CMD_LOCATE:
+        locate(c, w);
         break;
     }
 }

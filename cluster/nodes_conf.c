@@ -8,7 +8,7 @@
  *       [masterOpen id>first-last,...;id<...;]
  *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [lostSince N] [copyId N]
  *       [syncSalt N] [syncRecords promise/record,...] [changedShard 1] [meet-id 1]... [groupKind new|data|witness]
- *       [lostFirst N lostLast N] [spreadPauseEnd N]
+ *       [lostFirst N lostLast N] [spreadPauseEnd N] [repairPause N] [repairHold N repairHoldEnd N]
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
  *     The bracketed ones are ours; Redis skips variables that it does not know.
@@ -28,6 +28,7 @@
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/inherit.h"
+#include "cluster/placement/repair_pause.h"
 #include "cluster/sync/witness.h"
 
 enum { LINE_BYTES_USUAL = 224, FIELDS_MIN = 8, LOADED = 1u << 15 };
@@ -161,6 +162,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
         print_bits("claimedSlots", open, out);
         buf_append_format(out, " claimBasis %llu", (unsigned long long)claim_holder(c)->claim_basis);
     }
+    repair_pause_print(c, out);
     handshake_print_meets(c, out);
     ballot_print(c, out);
     witness_print(c, out);
@@ -529,7 +531,7 @@ static enum err load_vars(struct cluster *c, struct slice rest)
             c->sync->salt = value;
         } else if (slice_equal(name, SLICE_LITERAL("changedShard"))) {
             c->failover->changed_shard = value != 0;
-        } else {
+        } else if (!repair_pause_load(c, name, value)) {
             handshake_load_meet(c, name);
         }
     }

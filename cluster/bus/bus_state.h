@@ -48,6 +48,12 @@ struct master_contact {
     bool is_unknown;      /* that has lasted so long that the master evidently does not know this node */
 };
 
+/* placement/repair_pause.c */
+struct repair_pause {
+    uint64_t pause_version, hold_version;
+    msec_t hold_end;
+};
+
 struct bus_state {
     struct link *link_buckets[LINK_BUCKETS];
     link_t next_link;
@@ -55,6 +61,8 @@ struct bus_state {
     struct blacklist_entry *blacklist;
     size_t blacklist_count;
     struct master_contact contact;
+    struct repair_pause repair;
+    uint64_t resets;        /* how often CLUSTER RESET has run since the start */
     msec_t last_joined;     /* the greatest node.joined */
     msec_t elsewhere_since; /* its peers reach this node at another address than its own; 0: they do not */
 

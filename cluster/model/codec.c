@@ -396,7 +396,9 @@ void codec_read_extensions(struct slice m, struct codec_extensions *out)
         case CODEC_EXT_PLACEMENT:
             out->has_placement = e.body.size >= 8;
             if (out->has_placement)
-                out->placement = (struct codec_placement){get32(e.body.data), get32(e.body.data + 4)};
+                out->placement = (struct codec_placement){.flags = get32(e.body.data), .pause_ms = get32(e.body.data + 4)};
+            if (e.body.size >= 32)
+                out->placement.repair = (struct codec_repair){get64(e.body.data + 8), get64(e.body.data + 16), get32(e.body.data + 24)};
             break;
         case CODEC_EXT_ELECTIONS:
             if (e.body.size >= 24)
@@ -554,10 +556,16 @@ void codec_write_extension_shard_id(struct buf *b, const char *id)
 
 void codec_write_extension_placement(struct buf *b, const struct codec_placement *note)
 {
-    uint8_t *p = append_extension(b, CODEC_EXT_PLACEMENT, 8);
+    const bool has_repair = note->repair.pause_version != 0 || note->repair.hold_version != 0;
+    uint8_t *p = append_extension(b, CODEC_EXT_PLACEMENT, has_repair ? 32 : 8);
 
     put32(p, note->flags);
     put32(p + 4, note->pause_ms);
+    if (!has_repair)
+        return;
+    put64(p + 8, note->repair.pause_version);
+    put64(p + 16, note->repair.hold_version);
+    put32(p + 24, note->repair.hold_left_ms);
 }
 
 void codec_write_extension_elections(struct buf *b, const struct codec_elections *note)

@@ -131,11 +131,19 @@ struct codec_sync {
 enum codec_placement_flag {
     CODEC_PLACEMENT_READY = 1,   /* the sender is a replica that would take over if its master failed */
     CODEC_PLACEMENT_MOVABLE = 2, /* its role may be changed in order to spread the masters */
+    CODEC_PLACEMENT_REPAIRS = 4, /* it has cluster-repair on */
+};
+
+/* The optional end of CODEC_EXT_PLACEMENT, which older versions skip. See repair_pause.h. */
+struct codec_repair {
+    uint64_t pause_version, hold_version;
+    uint32_t hold_left_ms;
 };
 
 struct codec_placement {
     uint32_t flags;
     uint32_t pause_ms; /* no master should be moved for so long */
+    struct codec_repair repair;
 };
 
 /* Epochs of elections that have left ballots behind (ballot.h); 0 stands for none. */

@@ -67,6 +67,7 @@ struct cluster_config {
     bool replica_no_failover;         /* no */
     bool spread_masters;              /* yes */
     msec_t spread_pause_ms;           /* an hour */
+    bool repair;                      /* no */
     bool lazy_setslot;                /* no: SETSLOT is durable before its reply; yes: before anything is sent (command_slots.c) */
     bool allow_reads_when_down;       /* no */
     bool allow_pubsubshard_when_down; /* yes */
@@ -179,6 +180,8 @@ enum cluster_command_type {
     CLUSTER_CMD_COUNT_FAILURE_REPORTS,
     CLUSTER_CMD_REPLICATE,
     CLUSTER_CMD_FAILOVER,
+    CLUSTER_CMD_REPAIR,
+    CLUSTER_CMD_LOCATE, /* id ip port bus-port: a seed has shown where a member is now. No client can send it. */
 };
 
 /* The words behind `CLUSTER <subcommand>`, parsed and checked by the core so that the error texts stand once. */

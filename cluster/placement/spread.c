@@ -11,6 +11,7 @@
 #include "cluster/failover/stepdown.h"
 #include "cluster/model/action.h"
 #include "cluster/ownership/ownership_state.h"
+#include "cluster/placement/repair_pause.h"
 #include "cluster/placement/spread_plan.h"
 #include "cluster/placement/survey.h"
 #include "cluster/sync/roster.h"
@@ -109,7 +110,8 @@ static void update_own_flags(struct cluster *c)
         s->ready_since = 0;
     else if (s->ready_since == 0)
         s->ready_since = c->now;
-    c->myself->placement = (s->ready_since != 0 ? CODEC_PLACEMENT_READY : 0) | (is_movable(c) ? CODEC_PLACEMENT_MOVABLE : 0);
+    c->myself->placement = (s->ready_since != 0 ? CODEC_PLACEMENT_READY : 0) | (is_movable(c) ? CODEC_PLACEMENT_MOVABLE : 0) |
+                           (c->config.repair ? CODEC_PLACEMENT_REPAIRS : 0);
 }
 
 void spread_on_follow(struct cluster *c)
@@ -120,7 +122,7 @@ void spread_on_follow(struct cluster *c)
 struct codec_placement spread_note(const struct cluster *c)
 {
     const msec_t ends[] = {c->failover->spread.pause_end, c->failover->spread.moving_until, c->failover->manual.end};
-    struct codec_placement note = {.flags = c->myself->placement};
+    struct codec_placement note = {.flags = c->myself->placement, .repair = repair_pause_note(c)};
 
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
         if (ends[i] - c->now > note.pause_ms)
@@ -132,6 +134,7 @@ void spread_on_note(struct cluster *c, struct node *sender, const struct codec_p
 {
     sender->placement = note->flags;
     sender->spread_pause_end = c->now + note->pause_ms;
+    repair_pause_on_note(c, &note->repair);
 }
 
 /* ---- Acting ---- */

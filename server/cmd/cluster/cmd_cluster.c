@@ -109,6 +109,7 @@ CHANGE(cluster_set_config_epoch, CLUSTER_CMD_SET_CONFIG_EPOCH)
 CHANGE(cluster_bumpepoch, CLUSTER_CMD_BUMPEPOCH)
 CHANGE(cluster_saveconfig, CLUSTER_CMD_SAVECONFIG)
 CHANGE(cluster_count_failure_reports, CLUSTER_CMD_COUNT_FAILURE_REPORTS)
+CHANGE(cluster_repair, CLUSTER_CMD_REPAIR)
 CHANGE(cluster_replicate, CLUSTER_CMD_REPLICATE)
 CHANGE(cluster_failover, CLUSTER_CMD_FAILOVER)
 
@@ -463,6 +464,7 @@ static enum err cluster_help(struct call *c)
         "MYSHARDID", "    The id of this node's shard.",
         "NODES", "    The table of nodes.",
         "REPLICAS <node-id>", "    The replicas of a node.",
+        "REPAIR (PAUSE|RESUME|HOLD <seconds>)", "    Pause or resume self-repair in the whole cluster, or hold it back for a time.",
         "REPLICATE <node-id>", "    Become a replica of a master.",
         "RESET [HARD|SOFT]", "    Leave the cluster.",
         "SAVECONFIG", "    Write the table of nodes to disk.",
@@ -533,6 +535,7 @@ static const struct command_binding rows[] = {
     {"cluster|myid", cluster_myid, QUICK},
     {"cluster|myshardid", cluster_myshardid, READS},
     {"cluster|nodes", cluster_nodes, READS},
+    {"cluster|repair", cluster_repair, WAITS},
     {"cluster|replicas", cluster_replicas, READS},
     {"cluster|replicate", cluster_replicate, WAITS | COMMAND_LONG},
     {"cluster|reset", cluster_reset, WAITS | COMMAND_LONG},

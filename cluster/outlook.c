@@ -1,0 +1,146 @@
+/*
+ * outlook.c - reads the table of nodes, and changes nothing.
+ *
+ * (1) The healthy master with the lowest ID among those with cluster-repair is in charge. There is no election, because the guards of the
+ *     steps make a second planner harmless.
+ * (2) A node answers a stranger's PING too, but connects only to members. So only an inbound link shows that this node is a member.
+ */
+#include "cluster/outlook.h"
+
+#include "base/alloc.h"
+#include "cluster/bus/bus_state.h"
+#include "cluster/failover/standing.h"
+#include "cluster/placement/repair_pause.h"
+#include "cluster/placement/risk.h"
+#include "cluster/sync/round.h"
+#include "cluster/sync/sync_shard.h"
+
+static bool answers(const struct cluster *c, const struct node *n)
+{
+    return n == c->myself || (!node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE) && n->out != NULL && n->out->pongs > 0);
+}
+
+bool outlook_has_majority(const struct cluster *c)
+{
+    unsigned reached = 0;
+
+    for (size_t i = 0; i < c->node_count; i++)
+        reached += node_is_voter(c->nodes[i]) && answers(c, c->nodes[i]);
+    return reached >= node_quorum(c) && !(sync_is_active(c) && round_is_hopeless(c, &c->sync->own->record));
+}
+
+/* Rule 2. */
+static bool has_joined(const struct cluster *c)
+{
+    for (size_t i = 0; i < c->node_count; i++)
+        if (node_is_voter(c->nodes[i]) && (c->nodes[i] == c->myself || c->nodes[i]->in != NULL))
+            return true;
+    return false;
+}
+
+static bool may_be_in_charge(const struct node *n)
+{
+    return node_is_voter(n) && (n->placement & CODEC_PLACEMENT_REPAIRS) != 0 && !node_is(n, NODE_PFAIL | NODE_FAIL) &&
+           node_sickness(n) == 0;
+}
+
+static uint64_t digest_with(uint64_t digest, const struct cluster *c, const struct node *n)
+{
+    uint64_t facts[] = {0,
+                        n->flags,
+                        n->slot_count,
+                        n->master != NULL ? n->master->index : n->index,
+                        node_sickness(n),
+                        answers(c, n),
+                        n->placement & CODEC_PLACEMENT_READY};
+
+    memcpy(&facts[0], n->id, sizeof facts[0]);
+    for (size_t i = 0; i < sizeof facts / sizeof *facts; i++)
+        digest = (digest ^ facts[i]) * UINT64_C(0x100000001b3);
+    return digest;
+}
+
+static unsigned median_copies(const struct cluster *c)
+{
+    unsigned with_replicas[RISK_LIST_MAX] = {0}, copies = 0;
+
+    for (size_t i = 0; i < c->node_count; i++)
+        if (node_is_voter(c->nodes[i]) && c->nodes[i]->replica_count < RISK_LIST_MAX)
+            with_replicas[c->nodes[i]->replica_count]++;
+    for (unsigned shards = 0; 2 * shards < node_voters(c) && copies < RISK_LIST_MAX; copies++)
+        shards += with_replicas[copies];
+    return copies;
+}
+
+void outlook_get(const struct cluster *c, struct outlook *out)
+{
+    *out = (struct outlook){
+        .bus_port = c->myself->bus_port,
+        .resets = c->bus->resets,
+        .is_alone = c->node_count == 1,
+        .knows_slots = c->assigned_count > 0,
+        .has_joined = has_joined(c),
+        .copies = median_copies(c),
+        .has_majority = outlook_has_majority(c),
+        .is_paused = repair_pause_is_on(c),
+        .is_held = repair_pause_hold_left_ms(c) > 0,
+    };
+    memcpy(out->id, c->myself->id, sizeof out->id);
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (node_is(n, NODE_HANDSHAKE))
+            continue;
+        out->digest = digest_with(out->digest, c, n);
+        out->misses_node |= !answers(c, n);
+        if (may_be_in_charge(n) && (out->in_charge[0] == '\0' || strcmp(n->id, out->in_charge) < 0))
+            memcpy(out->in_charge, n->id, sizeof out->in_charge);
+    }
+}
+
+bool outlook_knows(const struct cluster *c, const char *id)
+{
+    return strlen(id) == CLUSTER_ID_SIZE && node_find(c, id) != NULL;
+}
+
+bool outlook_has_keys(const struct cluster *c)
+{
+    return cluster_has_keys(c);
+}
+
+/* A replica in its full sync counts here, because it reports itself as not ready. */
+static bool shard_lacks_copy(const struct cluster *c, unsigned wanted)
+{
+    unsigned *copies = xcalloc(c->node_count, sizeof *copies), shards_with[RISK_LIST_MAX + 1] = {0};
+    unsigned fewest = RISK_LIST_MAX, usual = OUTLOOK_COPIES_MIN;
+
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i], *master = n->master != NULL ? n->master : n;
+
+        copies[master->index] += answers(c, n) && copies[master->index] < RISK_LIST_MAX;
+    }
+    for (size_t i = 0; i < c->node_count; i++) {
+        if (!node_is_voter(c->nodes[i]))
+            continue;
+        shards_with[copies[i]]++;
+        fewest = copies[i] < fewest ? copies[i] : fewest;
+    }
+    free(copies);
+    for (unsigned count = usual; count <= RISK_LIST_MAX; count++)
+        if (shards_with[count] > 0 && shards_with[count] >= shards_with[usual])
+            usual = count;
+    return fewest < (wanted != 0 ? wanted : usual);
+}
+
+const char *outlook_why_not_ready(const struct cluster *c, unsigned copies)
+{
+    const struct node *me = c->myself;
+
+    if (node_is_voter(me))
+        return cluster_data_lost(c) ? "data lost" : NULL;
+    if (me->master != NULL && node_is_voter(me->master)) /* the last copy stays ready while its master is away */
+        return answers(c, me->master) && me->master->in == NULL ? "not joined" : NULL;
+    if (!has_joined(c))
+        return "not joined";
+    return c->assigned_count < SLOTS || shard_lacks_copy(c, copies) ? "needed as a copy" : NULL;
+}

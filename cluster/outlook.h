@@ -1,0 +1,40 @@
+/*
+ * outlook.h - what seeds, self-repair and the readiness probe learn from the core, without asking another node.
+ */
+#ifndef CAIRN_CLUSTER_OUTLOOK_H
+#define CAIRN_CLUSTER_OUTLOOK_H
+
+#include "cluster/model/step.h"
+
+enum { OUTLOOK_COPIES_MIN = 2 }; /* of each shard, unless a directive names the number */
+
+struct outlook {
+    char id[CLUSTER_ID_SIZE + 1];
+    uint16_t bus_port; /* as it is announced */
+    uint64_t resets;   /* how often CLUSTER RESET has run since the start */
+    uint64_t digest;   /* changes with the members, and with their roles, slots and health */
+
+    bool is_alone; /* it knows no other node, and is meeting none */
+    bool knows_slots;
+    bool has_joined;  /* it has slots, or a master with slots connects to it */
+    bool misses_node; /* a member does not answer */
+    unsigned copies;  /* the median number of nodes in a shard */
+
+    bool has_majority;
+    char in_charge[CLUSTER_ID_SIZE + 1]; /* the master that should run the planner; empty if there is none */
+    bool is_paused, is_held;
+};
+
+/* It takes time in proportion to the number of nodes. */
+void outlook_get(const struct cluster *c, struct outlook *out);
+
+/* This node reaches most masters with slots and, in a synchronous shard, most of its witnesses. */
+bool outlook_has_majority(const struct cluster *c);
+
+bool outlook_knows(const struct cluster *c, const char *id);
+bool outlook_has_keys(const struct cluster *c);
+
+/* Why this node does not fill its place in the cluster, or NULL. `copies` is the wanted number; 0 stands for what most shards have. */
+const char *outlook_why_not_ready(const struct cluster *c, unsigned copies);
+
+#endif
