@@ -12,6 +12,7 @@ room(cluster_admin
         provision.c
         pursue.c
         regroup.c
+        repair_hold.c
         slots.c
         waiter.c
     USES base base_net cluster)

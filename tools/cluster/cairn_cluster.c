@@ -1,6 +1,7 @@
 /*
  * cairn_cluster.c - the table of commands, and the exit status.
  */
+#include "cluster/admin/repair_hold.h"
 #include "tools/cluster/commands.h"
 #include "tools/output.h"
 
@@ -16,28 +17,33 @@ const struct command commands[] = {
      .synopsis = "HOST:PORT... [--copies N] [--shards N] [--force] [--no-save] [--simulate] [--timeout SECONDS]",
      .help = "make a cluster of these empty nodes, with the users and archive settings of the first",
      .words_max = COMMAND_WORDS_MAX,
+     .holds_repair = true,
      .run = create_command},
     {.name = "add",
      .synopsis = "HOST:PORT NEW... [--replica-of ID] [--copies N] [--shards N] [--force] [--no-save] [--simulate] [--timeout SECONDS]",
      .help = "add empty nodes as missing copies or new shards, and give new shards their slots",
      .words_min = 1,
      .words_max = COMMAND_WORDS_MAX,
+     .holds_repair = true,
      .run = add_command},
     {.name = "remove",
      .synopsis = "HOST:PORT ID... [--copies N] [--shards N] [--force] [--no-save] [--simulate] [--timeout SECONDS]",
      .help = "remove these nodes; a shard whose nodes are all named gives its slots away first",
      .words_min = 1,
      .words_max = COMMAND_WORDS_MAX,
+     .holds_repair = true,
      .run = remove_command},
     {.name = "replace",
      .synopsis = "HOST:PORT ID NEW [--force] [--no-save] [--simulate] [--timeout SECONDS]",
      .help = "let an empty node take the place of a working or dead one",
      .words_min = 2,
      .words_max = 2,
+     .holds_repair = true,
      .run = replace_command},
     {.name = "restart",
      .synopsis = "HOST:PORT --command COMMAND [--start-over] [--force] [--simulate] [--timeout SECONDS]",
      .help = "run a command that restarts or upgrades a node, for each node in a safe order",
+     .holds_repair = true,
      .run = restart_command},
     {.name = "check",
      .synopsis = "HOST:PORT [--json] [--accept CHECK,...] [--copies N] [--backup-age HOURS] [--certificate-days DAYS] "
@@ -94,6 +100,7 @@ static int run(char **argv)
 {
     const struct arguments *a;
     struct session *s = NULL;
+    struct repair_hold *hold = NULL;
     enum err e = arguments_parse(argv, &a);
     int status;
 
@@ -101,8 +108,11 @@ static int run(char **argv)
         return 0;
     if (e == OK)
         e = session_open(a, &s);
+    if (e == OK && a->command->holds_repair && !a->simulate)
+        hold = repair_hold_begin(&s->admin, &s->first);
     if (e == OK)
         e = a->command->run(s, a);
+    repair_hold_end(hold);
     status = report(e);
     session_close(s);
     return status;

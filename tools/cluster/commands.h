@@ -15,6 +15,7 @@ struct command {
     const char *help;
     size_t words_min, words_max; /* the arguments after the first HOST:PORT */
     bool takes_dashes;           /* see struct option_parser */
+    bool holds_repair;           /* self-repair waits while it runs */
 
     /* ERR_SYNTAX gives the exit status 2, and other errors give 1. The error's text is printed, except for ERR_REPLIED. */
     enum err (*run)(struct session *s, const struct arguments *a);
