@@ -333,6 +333,7 @@ void settings_watch(struct node *n, struct config *c)
         {"cluster-replica-validity-factor", CONFIG_APPLY, cluster},
         {"cluster-migration-barrier", CONFIG_APPLY, cluster},
         {"cluster-allow-replica-migration", CONFIG_APPLY, cluster},
+        {"cluster-repair", CONFIG_APPLY, cluster},
         {"cluster-spread-masters", CONFIG_APPLY, cluster},
         {"cluster-spread-pause", CONFIG_APPLY, cluster},
         {"cluster-require-full-coverage", CONFIG_APPLY, cluster},

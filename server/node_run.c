@@ -23,6 +23,7 @@
 #include "server/node_stop.h"
 #include "server/ports.h"
 #include "server/proxy/proxy.h"
+#include "server/repair/repair.h"
 #include "server/replication/repl.h"
 #include "server/script/script.h"
 #include "server/sentinel/sentinel.h"
@@ -193,6 +194,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
 {
     struct main_loop m = {0};
     struct proxy *proxy = proxy_new(n);
+    struct repair *repair = repair_new(n);
     struct workers *workers = NULL;
     struct http *http = NULL;
     struct sentinel *sentinel = NULL;
@@ -212,6 +214,8 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         e = http_open(n, workers, &http);
     if (e == OK)
         e = sentinel_open(n, &sentinel);
+    if (e == OK)
+        e = repair_start(repair, workers);
     if (e == OK)
         e = tls_reload_start(&m.tls_reload, n);
     if (e == OK) {
@@ -244,12 +248,14 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     recall_for_good(node_set(n));
     scripts_stop(n, (atomic_load(&n->shutdown) & SHUTDOWN_NOSAVE) != 0);
     moves_stop(node_moves(n));
+    repair_stop(repair);
     repl_stop(n->repl);
     if (workers != NULL)
         workers_stop(workers);
     workers_free(workers);
     if (n->archiver != NULL && e == OK && (atomic_load(&n->shutdown) & SHUTDOWN_NOW) == 0)
         archiver_finish(n->archiver, config_int(n->config, "shutdown-timeout") * 1000);
+    repair_free(repair);
     proxy_free(proxy);
     ports_free(m.ports);
     http_free(http);

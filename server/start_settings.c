@@ -151,6 +151,7 @@ void options_cluster(struct config *c, struct cluster_config *out)
     out->replica_validity_factor = (int)config_int(c, "cluster-replica-validity-factor");
     out->migration_barrier = (int)config_int(c, "cluster-migration-barrier");
     out->allow_replica_migration = config_bool(c, "cluster-allow-replica-migration");
+    out->repair = config_bool(c, "cluster-repair");
     out->spread_masters = config_bool(c, "cluster-spread-masters");
     out->spread_pause_ms = config_int(c, "cluster-spread-pause") * 1000;
     out->require_full_coverage = config_bool(c, "cluster-require-full-coverage");

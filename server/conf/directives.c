@@ -6,6 +6,7 @@
  */
 #include "server/conf/group_directives.h"
 #include "server/conf/modules.h"
+#include "server/conf/seed_list.h"
 #include "server/conf/shape.h"
 
 #define MB INT64_C(1048576)
@@ -301,6 +302,17 @@ const struct option option_table[] = {
     I("cluster-migration-barrier", NULL, 0, "1", 0, INT32_MAX,
       "The number of replicas that a master must keep for another of its replicas to move to a master that has none."),
     B("cluster-allow-replica-migration", NULL, 0, "yes", "Let replicas move automatically to masters that have none."),
+    Z("cluster-seeds", OPTION_LIST, 0, "", seed_list_shape,
+      "Up to 64 addresses or DNS names, each as `HOST` or `HOST:PORT`, through which this node finds and joins its cluster."),
+    B("cluster-repair", NULL, 0, "no", "Let the cluster replace lost copies, forget replaced nodes and turn new nodes into shards."),
+    I("cluster-repair-copies", NULL, 0, "0", 0, 8,
+      "The number of copies that each shard should have, including its master. 0 means as many as most shards have, but at least 2."),
+    I("cluster-repair-spares", NULL, 0, "0", 0, 1000, "The number of empty nodes that self-repair keeps out of new shards."),
+    I("cluster-repair-replace-after", NULL, 0, "600000", 0, 2592000000,
+      "Milliseconds for which a failed node must have been unreachable before self-repair replaces it."),
+    S("cluster-repair-user", NULL, SECRET, "", "The administrator as which self-repair logs in. If it is empty, the default user is used."),
+    S("cluster-repair-auth", NULL, SECRET, "",
+      "The password of `cluster-repair-user`. If both are empty, self-repair uses `masteruser` and `masterauth`."),
     B("cluster-spread-masters", NULL, 0, "yes",
       "Let this node take part in automatic planned failovers when one zone or machine holds half of the masters or more."),
     I("cluster-spread-pause", NULL, 0, "3600", 0, 2592000,

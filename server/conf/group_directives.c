@@ -87,6 +87,8 @@ static const struct rule {
     {"sentinel-port", "group-name", true, ""},
     {"tls-sentinel-port", "group-name", true, ""},
     {"sentinel-password", "group-name", true, ""},
+    {"cluster-seeds", "cluster-enabled", true, ""},
+    {"cluster-repair", "cluster-enabled", true, ""},
     {"cluster-enabled", "group-name", false, ": a node belongs either to a cluster or to a group"},
     {"replicaof", "group-name", false, ": a group elects its master"},
     {"replica-announced", "group-name", false, ": the Sentinel port lists every replica"},

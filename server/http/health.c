@@ -9,6 +9,7 @@
 #include "server/node/group_view.h"
 #include "server/node/health.h"
 #include "server/node/node.h"
+#include "server/repair/repair.h"
 #include "server/replication/repl.h"
 
 enum { UNAVAILABLE = 503 };
@@ -109,6 +110,8 @@ void http_ready(const struct http_request *r, struct http_answer *a)
 {
     const char *why = why_not_ready(r->node);
 
+    if (why == NULL)
+        why = repair_why_not_ready(r->node);
     if (why == NULL && node_replication(r->node) != NULL)
         why = repl_why_not_ready(node_replication(r->node));
     if (why != NULL)

@@ -1,4 +1,4 @@
 room(server_repair
-    SOURCES lookup.c node_admin.c
-    USES base base_net cluster cluster_admin server_conf server_node server_net
+    SOURCES controller.c lookup.c node_admin.c repair.c seed_poll.c seeds.c task.c
+    USES base base_net cluster cluster_admin server_conf server_node server_net server_stat server_cluster server_migration
     LIBRARIES Threads::Threads)

@@ -123,6 +123,7 @@ static const struct {
     {"backup", "Backup", BY_DEFAULT, NULL},
     {"health", "Health", BY_DEFAULT, NULL},
     {"integrity", "Integrity", BY_DEFAULT, NULL},
+    {"repair", "Repair", BY_DEFAULT, NULL},
     {"cairn", "Cairn", BY_DEFAULT, info_cairn},
     {"events", "Events", BY_NAME, NULL},
     {"history", "History", BY_NAME, NULL},
@@ -148,8 +149,9 @@ void info_text(struct node *n, const struct slice *wanted, size_t count, struct 
 
     for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
         bool needs_group = strcmp(sections[i].name, "group") == 0 || strcmp(sections[i].name, "proxy") == 0;
+        bool needs_cluster = strcmp(sections[i].name, "repair") == 0;
 
-        if (!is_wanted(i, wanted, count) || (needs_group && !node_is_group(n)))
+        if (!is_wanted(i, wanted, count) || (needs_group && !node_is_group(n)) || (needs_cluster && !node_is_cluster(n)))
             continue;
         if (out->size > begin)
             buf_append_str(out, "\r\n");

@@ -19,7 +19,7 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
     char path[4096], address[64];
     FILE *file;
 
-    if (folder == NULL || ending == NULL || strcmp(ending, ".test") != 0)
+    if (folder == NULL || ending == NULL || strcmp(ending, ".test") != 0 || (hints != NULL && (hints->ai_flags & AI_NUMERICHOST) != 0))
         return real(name, service, hints, out);
     snprintf(path, sizeof path, "%s/stalled", folder);
     while (access(path, F_OK) == 0)

@@ -1,0 +1,209 @@
+"""cluster-repair: the cluster replaces lost copies and grows by itself, and knows when to do nothing."""
+import os
+import re
+from typing import Any, Sequence, TypeVar
+
+from harness.certificates import certificate
+from harness.cluster_tool import tool
+from harness.http import cairn_only, get
+from harness.netns import Network
+from harness.runner import equal, test, true
+from harness.seeded import (assign_slots, expect, expect_keys, expect_shards, expect_state, id_of, log_of, lose_volume, pods, rows_of,
+                            write_keys)
+from harness.server import ROOT, Server, free_port, must, temporary_folder
+
+Node = TypeVar("Node", bound=Server)
+
+
+def configure(nodes: Sequence[Server], *words: object) -> None:
+    for node in nodes:
+        must(node, "CONFIG", "SET", *words)
+
+
+def in_charge(nodes: Sequence[Node]) -> Node:
+    expect_state(nodes, "self_repair", "idle")
+    wanted = nodes[0].info("repair")["self_repair_in_charge"]
+    return next(node for node in nodes if id_of(node) == wanted)
+
+
+def replicas_of(master: Server, nodes: Sequence[Node]) -> list[Node]:
+    rows, wanted = rows_of(master), id_of(master)
+    return [node for node in nodes if rows[id_of(node)][3] == wanted]
+
+
+def without(nodes: Sequence[Node], *gone: Server) -> list[Node]:
+    return [node for node in nodes if node not in gone]
+
+
+def is_empty_master(node: Server) -> bool:
+    row = rows_of(node)[id_of(node)]
+    return "master" in row[2] and not row[8:]
+
+
+def expect_everywhere(nodes: Sequence[Server], state: str, reason: str = "") -> None:
+    for node in nodes:
+        expect_state([node], "self_repair", state, reason)
+
+
+def found(nodes: Sequence[Server], shards: int, copies: int = 2) -> None:
+    """Only the slots are assigned by hand. Self-repair gives the other nodes their roles."""
+    assign_slots(nodes[:shards])
+    expect_shards(nodes, *[copies] * shards)
+    write_keys(nodes)
+    expect_keys(nodes, copies)
+
+
+def production_settings() -> dict[str, Any]:
+    path = os.path.join(temporary_folder(), "users.acl")
+    with open(os.path.join(ROOT, "docs", "production.md")) as page, open(path, "w") as users:
+        users.writelines(re.findall(r"^ *(user \w+ on .*\n)", page.read(), re.MULTILINE))
+    return dict(certificate(), tls_port=free_port(), tls_cluster="yes", tls_replication="yes", aclfile=path, masteruser="link",
+                masterauth="links-password", cluster_repair_auth="admins-password", shutdown_on_sigterm="failover")
+
+
+@test("with TLS, users and synchronous shards, a master that lost its volume becomes a replica and new nodes become a shard", seconds=400)
+def _() -> None:
+    with pods(cluster_repair="yes", sync_replication="yes", **production_settings()) as p:
+        nodes = [p.add("admins-password", cluster_announce_hostname=f"pod-{i}.test") for i in range(4)]
+        p.publish(nodes)
+        found(nodes, 2)
+        expect(nodes, lambda: all(node.readiness() == "ready" for node in nodes), "all nodes are ready")
+
+        leader = in_charge(nodes)
+        configure([leader], "cluster-repair-auth", "")
+        expect_state([leader], "self_repair", "blocked", "must name an administrator")
+        lose_volume(leader)
+        leader.start_at(next(p.addresses))
+        expect_shards(nodes, 2, 2)
+        expect_keys(nodes, 2)
+
+        nodes += [p.add("admins-password", cluster_announce_hostname=f"pod-{i}.test") for i in (4, 5)]
+        expect_shards(nodes, 2, 2, 2)
+        leader = in_charge(nodes)
+        expect_keys(nodes, 2)
+        shares = [sum(shard[1][1::2]) - sum(shard[1][::2]) + len(shard[1]) // 2 for shard in must(leader, "CLUSTER", "SHARDS")]
+        true(len(shares) == 3 and min(shares) > 4000, f"the slots are spread: {shares}")
+        events = str([node.info("events") for node in nodes])
+        equal(set(re.findall(r"self_repair_step kind=(\w+)", events)) - {"failover"}, {"replicate", "remove", "move"})
+
+        expect(nodes, lambda: all(node.readiness() == "ready" for node in nodes), "all nodes are ready")
+        equal(leader.stop(), 0)
+        true("shutdown_failover_done" in log_of(leader), "the master has handed over")
+
+
+@test("a pause outlasts restarts and the node in charge, a spare waits for its time, and the replaced master returns as a spare", seconds=400)
+def _() -> None:
+    with pods(cluster_repair="yes") as p:
+        nodes = [p.add() for _ in range(7)]
+        p.publish(nodes)
+        found(nodes, 3)
+        leader, spare = in_charge(nodes), next(filter(is_empty_master, nodes))
+        former_id, rest = id_of(leader), without(nodes, leader)
+
+        must(spare, "CLUSTER", "REPAIR", "PAUSE")
+        expect_everywhere(nodes, "paused")
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            node.start()
+        expect_shards(nodes, 2, 2, 2)
+        configure(nodes, "cluster-repair-replace-after", 0)
+        leader.kill()
+        expect(rest, lambda: all("fail" in row[2] and not row[8:] for row in (rows_of(node)[former_id] for node in rest)), "the failover")
+        expect_everywhere(rest, "paused")
+        true('cairn_self_repair_info{state="paused"' in get(spare, "/metrics", host=spare.host)[1], "the metric shows the pause")
+
+        configure(rest, "cluster-repair-replace-after", 600000)
+        must(rest[0], "CLUSTER", "REPAIR", "RESUME")
+        expect_state(rest, "self_repair", "waiting", leader.address)
+        equal((is_empty_master(spare), spare.readiness()), (True, "needed as a copy"))
+        configure(rest, "cluster-repair-replace-after", 3000)
+        expect_shards(rest, 2, 2, 2)
+
+        leader.start()
+        expect_shards(nodes, 2, 2, 2)
+        true(is_empty_master(leader) and id_of(leader) != former_id, "it has joined as a new node")
+        expect_keys(nodes, 2)
+
+
+@test("a shard without a copy waits for the operator, and is repaired when a copy returns", seconds=300)
+def _() -> None:
+    with pods(cluster_repair="yes", cluster_require_full_coverage="no") as p:
+        nodes = [p.add() for _ in range(6)]
+        p.publish(nodes)
+        found(nodes, 3)
+        master = in_charge(nodes)
+        replica, = replicas_of(master, nodes)
+        ids, slots, rest = {id_of(master), id_of(replica)}, rows_of(master)[id_of(master)][8:], without(nodes, master)
+        master.kill()
+        lose_volume(replica)
+        replica.start()
+        configure(rest, "cluster-repair-replace-after", 0)
+        expect_state([replica], "seeds", "joined")
+        expect_state(rest, "self_repair", "blocked", master.address)
+        for node in without(rest, replica):
+            equal(sorted(rows_of(node)[each][8:] for each in ids), [[], slots], "the shard keeps its nodes and its slots")
+        equal((is_empty_master(replica), replica.readiness()), (True, "needed as a copy"))
+        master.start()
+        expect_shards(nodes, 2, 2, 2)
+        expect_keys(nodes, 2)
+
+
+@test("the minority of a partition does nothing, and two nodes in charge lose no key", seconds=400)
+def _() -> None:
+    cairn_only()
+    with Network(8) as net:
+        nodes = net.servers(cluster_repair="yes", cluster_repair_spares=2, cluster_node_timeout=1500, workers=1, repl_diskless_sync_delay=0)
+        for node in nodes:
+            node.options["cluster_seeds"] = " ".join(seed.address for seed in nodes)
+            node.start()
+        found(nodes, 3)
+        minority = [in_charge(nodes), next(filter(is_empty_master, nodes))]
+        majority, members = without(nodes, *minority), set(map(id_of, nodes))
+        configure(nodes, "cluster-repair-replace-after", 0)
+        net.partition(majority, minority)
+        expect_shards(majority, 2, 2, 2)
+        expect_everywhere(minority, "waiting", "no majority")
+        equal((set(rows_of(minority[0])), is_empty_master(minority[1])), (members, True), "the minority has changed nothing")
+        net.heal()
+        expect_shards(nodes, 2, 2, 2)
+        expect_keys(nodes, 2)
+
+        first, second, third = sorted((node for node in nodes if rows_of(node)[id_of(node)][8:]), key=id_of)
+        victim, = replicas_of(third, nodes)
+        rest = without(nodes, victim)
+        net.cut(first, second)
+        expect(nodes, lambda: all(n.info("repair")["self_repair_in_charge"] == id_of(n) for n in (first, second)), "both are in charge")
+        victim.kill()
+        expect(rest, lambda: replicas_of(third, rest), "the shard gets a replica")
+        net.join(first, second)
+        expect_shards(rest, 2, 2, 2)
+        expect_keys(rest, 2)
+
+
+@test("self-repair fills the gap that a migrating replica leaves, and holds still for an operator's command", seconds=300)
+def _() -> None:
+    with pods(cluster_repair="yes", cluster_repair_copies=3, cluster_allow_replica_migration="yes") as p:
+        nodes = [p.add() for _ in range(6)]
+        p.publish(nodes)
+        found(nodes, 2, copies=3)
+        orphan = in_charge(nodes)
+        lost = replicas_of(orphan, nodes)
+        for node in lost:
+            lose_volume(node)
+        expect([orphan], lambda: replicas_of(orphan, without(nodes, *lost)), "a replica migrates")
+        for node in lost:
+            node.start()
+        expect_shards(nodes, 3, 3)
+        expect_keys(nodes, 3)
+
+        in_charge(nodes)
+        shard = [orphan, *replicas_of(orphan, nodes)]
+        rest, steps = without(nodes, *shard), [log_of(node).count("self_repair_step ") for node in nodes]
+        tool("remove", rest[0].address, *map(id_of, shard))
+        true(all("holds self-repair back" in log_of(node) for node in rest), "the command has held self-repair")
+        expect_shards(rest, 3)
+        expect_keys(rest, 3)
+        for node in shard:
+            expect_state([node], "seeds", "removed")
+        equal([log_of(node).count("self_repair_step ") for node in nodes], steps)
