@@ -9,6 +9,7 @@ add_executable(cairn-cluster
     reshape.c
     restart.c
     restart_record.c
+    move.c
     rollout.c
     session.c
     settings.c

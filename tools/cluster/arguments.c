@@ -10,6 +10,7 @@
 
 static struct arguments given = {
     .timeout_ms = -1,
+    .by = "slots",
 };
 static bool wants_help, wants_version;
 
@@ -39,6 +40,7 @@ static const struct option_row further_rows[] = {
     {"--backup-age", NULL, OPTION_TEXT, &given.backup_age, "HOURS", "check: the maximum age of the newest backup (default: 48)"},
     {"--certificate-days", NULL, OPTION_TEXT, &given.certificate_days, "DAYS", "check: how long certificates must last (default: 14)"},
     {"--disk-free", NULL, OPTION_TEXT, &given.disk_free, "PERCENT", "check: how much of each disk must be free (default: 10)"},
+    {"--by", NULL, OPTION_TEXT, &given.by, "slots|bytes", "rebalance: with bytes, also count the sizes of the slots (default: slots)"},
     {"--file", NULL, OPTION_TEXT, &given.file, "FILE",
      "config, acl: further arguments, such as passwords, one per line; - is the standard input"},
     {"--no-save", NULL, OPTION_FLAG, &given.no_save, NULL, "change the running nodes, but not their files"},

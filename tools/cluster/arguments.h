@@ -23,7 +23,7 @@ struct arguments {
     bool force, start_over;
 
     /* move and rebalance */
-    const char *from, *to;
+    const char *from, *to, *by;
     long slots;
     struct option_list ranges, weights;
 

@@ -29,11 +29,19 @@ _cairn_check() {
 
 _cairn_cluster() {
     local word=${COMP_WORDS[COMP_CWORD]}
-    if [ "$COMP_CWORD" -eq 1 ]; then mapfile -t COMPREPLY < <(compgen -W "status move rebalance cancel verify" -- "$word")
-    else mapfile -t COMPREPLY < <(compgen -W "--from --to --slots --range --weight --simulate --timeout --user --pass --password
+    local choices=
+    case $COMP_CWORD,${COMP_WORDS[1]},${COMP_WORDS[COMP_CWORD - 1]},$word in
+    *,*,*,-*) choices="--from --to --slots --range --weight --by --simulate --timeout --copies --shards --replica-of --force --command
+        --start-over --json --accept --backup-age --certificate-days --disk-free --file --no-save --help --version --user --pass --password
         --password-file --askpass --no-auth-warning --tls --cacert --cacertdir --cert --key --sni --tls-ciphers --tls-ciphersuites
-        --insecure" -- "$word")
-    fi
+        --insecure" ;;
+    1,*) choices="create add remove replace restart check config acl status move rebalance cancel verify" ;;
+    *,--by,*) choices="slots bytes" ;;
+    *,--*) ;; # bash offers file names
+    *,config,*) choices="get set" ;;
+    *,acl,*) choices="list setuser deluser copy" ;;
+    esac
+    mapfile -t COMPREPLY < <(compgen -W "$choices" -- "$word")
 }
 
 _cairn_snapshot() {
@@ -51,4 +59,4 @@ _cairn_snapshot() {
 complete -o filenames -F _cairn_server cairn-server
 complete -o filenames -F _cairn_check cairn-check
 complete -o filenames -F _cairn_snapshot cairn-snapshot
-complete -F _cairn_cluster cairn-cluster
+complete -o default -F _cairn_cluster cairn-cluster

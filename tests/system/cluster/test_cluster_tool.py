@@ -2,23 +2,15 @@
 import contextlib
 import os
 import socket
-import subprocess
 import threading
 
 from harness.certificates import certificate, cli_words
 from harness.cluster import Cluster
+from harness.cluster_tool import tool
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
 from harness.runner import equal, skip, test, true
-from harness.server import ROOT, Server, free_port, subject_is_redis, temporary_folder, wait_until
-
-
-def tool(*words: object, status: int = 0, stdin: str = "", **variables: str) -> str:
-    environment = {k: v for k, v in os.environ.items() if k not in ("REDISCLI_AUTH", "CAIRN_USER", "CAIRN_PASSWORD")} | variables
-    done = subprocess.run([os.path.join(ROOT, "tools", "cairn-cluster"), *map(str, words)], capture_output=True, text=True, timeout=120,
-                          env=environment, input=stdin)
-    equal((done.returncode, "Traceback" in done.stderr), (status, False), done.stdout + done.stderr)
-    return done.stdout + done.stderr
+from harness.server import Server, free_port, subject_is_redis, temporary_folder, wait_until
 
 
 @test("cairn-cluster moves slots over TLS with a client certificate and REDISCLI_AUTH, and says which option is missing")
@@ -79,6 +71,27 @@ def _() -> None:
             wait_until(lambda: b"master,fail " in connection.must("CLUSTER", "NODES"), 60, "the master is flagged")
         for command in ("status", "cancel", "rebalance", "verify"):
             true("is down" in tool(command, a.address, status=1), command)
+
+
+@test("cairn-cluster takes options in any order and abbreviated, and rebalances by bytes")
+def _() -> None:
+    if subject_is_redis():
+        skip("the tool moves whole slots")
+    with Cluster(3) as cluster, cluster.nodes[0].connect() as c:
+        a, b = (node.address for node in cluster.nodes[:2])
+        plan = tool("move", a, "--from", a, "--to", b, "--slots", 8, "--simulate")
+        equal(tool("--si", "--f", a, "move", f"--to={b}", "-aunused", a, "--sl=08", "--w", "ignored", "--ti", 0.5, "--no"), plan)
+        equal(tool("move", a, "--to", b, "--r", "0-6", "--r=7", "--si"), plan)
+        for wrong in (["--s"], ["-a", "--simulate"], ["--simulate=yes"], ["--json"], [b], ["--pasword=secret"]):
+            true("secret" not in tool("move", a, "--to", b, "--range", "0-7", *wrong, status=2), str(wrong))
+        tool("rebalance", a)
+        for tag in cluster.tags_of(cluster.nodes[0], 60):
+            c.must("SET", f"{{{tag}}}", os.urandom(500_000))
+        c.must("SAVE")
+        equal(tool("rebalance", a), "nothing to move\n")
+        wait_until(lambda: f"{a} ->" in tool("rebalance", a, "--by", "bytes", "--simulate"), 60, "the sizes are known")
+        tool("rebalance", a, "--by", "bytes")
+        wait_until(lambda: c.must("DBSIZE") < 60, 60, "the first master has given keys away")
 
 
 def run_on_reply(command: str, reply: bytes) -> str:
