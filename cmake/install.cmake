@@ -1,13 +1,12 @@
 # What `cmake --install` copies, and the Debian package (cpack -G DEB).
 #
-# The components `programs` and `manual` go below the prefix. The component `system` has the files below /etc, for the package only.
+# The components `programs`, `manual` and `service` go below the prefix. The component `system` is for the package cairn-server only.
 include(GNUInstallDirs)
 set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY ON)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME programs)
 set(deploy ${CMAKE_SOURCE_DIR}/tools/deploy)
 
-install(TARGETS cairn_server cairn-check cairn-snapshot RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(PROGRAMS tools/cairn-cluster DESTINATION ${CMAKE_INSTALL_BINDIR})
+install(TARGETS cairn_server cairn-check cairn-cluster cairn-snapshot RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES ${deploy}/completion.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME cairn-server)
 foreach(program cairn-check cairn-cluster cairn-snapshot)
     install(CODE "file(CREATE_LINK cairn-server \
@@ -28,13 +27,15 @@ install(CODE "
         \"\$ENV{DESTDIR}\${manual}\" COMMAND_ERROR_IS_FATAL ANY)" COMPONENT manual)
 
 # The unit names /usr/local; the prefix may be another one, also than at configuration.
-install(CODE "file(READ ${deploy}/cairn-server.service unit)\nset(unit_file ${CMAKE_BINARY_DIR}/cairn-server.service)")
+install(CODE "file(READ ${deploy}/cairn-server.service unit)\nset(unit_file ${CMAKE_BINARY_DIR}/cairn-server.service)" COMPONENT service)
 install(CODE [[
     string(REPLACE /usr/local ${CMAKE_INSTALL_PREFIX} unit "${unit}")
     file(WRITE ${unit_file} "${unit}")
-    file(INSTALL ${unit_file} DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/systemd/system)]])
+    file(INSTALL ${unit_file} DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/systemd/system)]] COMPONENT service)
 
-install(FILES ${deploy}/node.conf DESTINATION /etc/cairn COMPONENT system EXCLUDE_FROM_ALL)
+# postinst copies node.conf to /etc/cairn once.
+install(DIRECTORY DESTINATION /etc/cairn COMPONENT system EXCLUDE_FROM_ALL)
+install(FILES ${deploy}/node.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/cairn COMPONENT system EXCLUDE_FROM_ALL)
 install(FILES ${deploy}/logrotate DESTINATION /etc/logrotate.d RENAME cairn-server COMPONENT system EXCLUDE_FROM_ALL)
 
 set(CPACK_PACKAGE_NAME cairn-server)
@@ -46,13 +47,17 @@ set(CPACK_GENERATOR DEB)
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
-set(CPACK_INSTALL_CMAKE_PROJECTS "${CMAKE_BINARY_DIR};cairn;programs;/" "${CMAKE_BINARY_DIR};cairn;manual;/"
-    "${CMAKE_BINARY_DIR};cairn;system;/")
+set(CPACK_PROJECT_CONFIG_FILE ${CMAKE_SOURCE_DIR}/cmake/package.cmake)
+set(CPACK_CAIRN_TOOLS_PROJECTS "${CMAKE_BINARY_DIR};cairn;programs;/" "${CMAKE_BINARY_DIR};cairn;manual;/")
+set(CPACK_INSTALL_CMAKE_PROJECTS ${CPACK_CAIRN_TOOLS_PROJECTS} "${CMAKE_BINARY_DIR};cairn;service;/" "${CMAKE_BINARY_DIR};cairn;system;/")
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, init-system-helpers")
-set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "python3, redis-tools")
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS redis-tools)
+# It has all files of cairn-tools. The two do not conflict, because installing the tools on a node would then remove its service.
+set(CPACK_DEBIAN_PACKAGE_PROVIDES cairn-tools)
+set(CPACK_DEBIAN_PACKAGE_REPLACES cairn-tools)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${deploy}/debian/conffiles ${deploy}/debian/postinst ${deploy}/debian/prerm
     ${deploy}/debian/postrm)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)

@@ -22,9 +22,20 @@ mkdir {folder}/changes {folder}/work {folder}/root
 mount -t overlay overlay -o lowerdir=/,upperdir={folder}/changes,workdir={folder}/work {folder}/root || exit 77
 mount --bind /dev {folder}/root/dev
 mount --bind /proc {folder}/root/proc
-cp {package} {folder}/root/opt/cairn.deb
+cp {packages}/*.deb {folder}/root/opt/
 exec chroot {folder}/root sh -ec '
-    dpkg --path-include="/usr/share/doc/*" -i /opt/cairn.deb >/opt/log 2>&1 || {{ cat /opt/log; exit 1; }}
+    unattended() {{ dpkg --no-triggers --path-include="/usr/share/doc/*" "$@" </dev/null >/opt/log 2>&1 || {{ cat /opt/log; exit 1; }}; }}
+    unattended -i /opt/old.deb
+    echo "# changed" >>/etc/cairn/node.conf
+    unattended -i /opt/cairn-server_*.deb
+    cat /etc/cairn/node.conf
+    unattended --purge cairn-server
+
+    unattended -i /opt/cairn-tools_*.deb
+    cairn-cluster --help | grep -o "^usage: cairn-cluster"
+    ls -d /etc/cairn /lib/systemd/system/cairn-server.service /var/lib/dpkg/info/cairn-tools.postinst 2>/dev/null || echo no service
+
+    unattended -i /opt/cairn-server_*.deb
     start=$(sed -n "s/^ExecStart=//p" /lib/systemd/system/cairn-server.service | sed "s/ --supervised systemd//")
     setpriv --reuid=cairn --regid=cairn --clear-groups $start --port {port} --daemonize yes --pidfile /var/lib/cairn/pid
     until redis-cli -p {port} PING | grep -q PONG; do sleep 0.1; done
@@ -34,32 +45,44 @@ exec chroot {folder}/root sh -ec '
     redis-cli -p {port} SHUTDOWN
     while kill -0 $pid 2>/dev/null; do sleep 0.1; done
     cairn-check store /var/lib/cairn >/dev/null && echo whole
-    cairn-cluster --help | head -n 1
+    cairn-cluster --help | grep -o "^usage: cairn-cluster"
     grep -o "(install.md)" /usr/share/doc/cairn/README.md | uniq
-    dpkg --purge cairn-server >/opt/log 2>&1 || {{ cat /opt/log; exit 1; }}
+    unattended --purge cairn-server
     ls /var/lib/cairn | grep store
     ls /etc/cairn 2>/dev/null | wc -l
 '
 """
 
 
-@test("the Debian package installs, runs as a user of its own, and leaves the data when it is purged")
+def make_old_package(folder: str) -> None:
+    """Up to version 0.8, node.conf was a conffile."""
+    control = "Package: cairn-server\nVersion: 0.1\nArchitecture: all\nMaintainer: Cairn\nDescription: an old version\n"
+    for name, text in {"DEBIAN/control": control, "DEBIAN/conffiles": "/etc/cairn/node.conf\n", "etc/cairn/node.conf": "# old\n"}.items():
+        path = Path(folder, "old", name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+    subprocess.run(["dpkg-deb", "--build", folder + "/old"], check=True, capture_output=True)
+
+
+@test("the Debian package upgrades unattended, runs as its own user and leaves the data when purged, and the tools come without a service")
 def _() -> None:
     if subject_is_redis() or os.path.dirname(SUBJECT) != BUILD:
         skip("the package holds the release build")
     if os.geteuid() != 0:
         skip("needs root")
     with Folder() as folder:
-        made = subprocess.run(["cpack", "-G", "DEB", "-B", folder], cwd=BUILD, capture_output=True, text=True)
-        equal(made.returncode, 0, made.stdout + made.stderr)
-        package, = glob.glob(folder + "/*.deb")
+        for choice in ([], ["-D", "CAIRN_PACKAGE=tools", "-D", "CPACK_DEBIAN_PACKAGE_SHLIBDEPS=OFF"]):       # that search is slow
+            made = subprocess.run(["cpack", "-G", "DEB", "-B", folder, *choice], cwd=BUILD, capture_output=True, text=True)
+            equal(made.returncode, 0, made.stdout + made.stderr)
+        make_old_package(folder)
         os.mkdir(folder + "/mount")
-        script = INSTALL.format(folder=folder + "/mount", package=package, port=free_port())
+        script = INSTALL.format(folder=folder + "/mount", packages=folder, port=free_port())
         done = subprocess.run(["unshare", "--mount", "sh", "-c", script], capture_output=True, text=True)
         if done.returncode == 77:
             skip("overlay mounts are not permitted here")
-        usage = "usage: cairn-cluster [-h] [--from ID] [--to ID] [--slots SLOTS] [--range A-B]"
-        equal(done.stdout.split("\n"), ["OK", "OK", "whole", usage, "(install.md)", "store", "0", ""], done.stderr)
+        usage = "usage: cairn-cluster"
+        equal(done.stdout.split("\n"),
+              ["# old", "# changed", usage, "no service", "OK", "OK", "whole", usage, "(install.md)", "store", "0", ""], done.stderr)
 
 
 class Folder:
