@@ -50,5 +50,6 @@ endif()
 foreach(name lua_dialect lua_json lua_msgpack lua_struct)
     fuzzer(${name} SOURCES fuzz_${name}.c USES fuzz_script)
 endforeach()
+fuzzer(cluster_words SOURCES fuzz_cluster_words.c ../../tools/cluster/user_access.c USES tools_cli cluster_admin)
 fuzzer(operator_input SOURCES fuzz_operator_input.c ../../tools/snapshot/common/moment.c ../../tools/cli/link_url.c
     ../../tools/snapshot/timeline/entry.c USES base)
