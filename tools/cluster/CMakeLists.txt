@@ -6,10 +6,10 @@ add_executable(cairn-cluster
     check_command.c
     config_command.c
     lockout.c
+    move.c
     reshape.c
     restart.c
     restart_record.c
-    move.c
     rollout.c
     session.c
     settings.c

@@ -38,6 +38,7 @@ class Machine:
 
     def __init__(self, folder: str, number: int) -> None:
         self.root, self.address = os.path.join(folder, f"node{number}"), f"127.0.0.{number}"
+        self.zone = "ABCBCAABC"[number - 1]
         self.config = self.root + "/etc/cairn/node.conf"
         self.process: subprocess.Popen[bytes] | None = None
         for path in ("/etc/cairn", "/var/lib/cairn", "/var/log/cairn"):
@@ -90,10 +91,11 @@ class Site:
     def _local(self, text: str) -> str:
         text = re.sub(r"-h (10\.0\.0\.\S+)", r"-h \1 -p 6379", text).replace("10.0.0.", "127.0.0.")
         text = re.sub(r"\b\d+\b", lambda number: self.ports.get(number[0], number[0]), text)
-        return text.replace(" /backups", " ./backups")
+        return text.replace(" /backups", f" {self.terminal.work}/backups")
 
     def _write(self, machine: Machine, text: str) -> None:
         first = text.splitlines()[0]
+        text = text.replace("availability-zone A", "availability-zone " + machine.zone)
         with open(machine.with_own_paths(first.split()[-1]), "a" if first.startswith("# Add to ") else "w") as f:
             for line in machine.with_own_paths(self._local(text)).splitlines(keepends=True):
                 f.write(line if line.startswith("group-") else line.replace("127.0.0.1", machine.address))
