@@ -8,7 +8,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-enum { PORT_TEXT_SIZE = 8, FAILOVER_MS = 10000, LINK_DOWN_MS = 10000 };
+enum { PORT_TEXT_SIZE = 8, LINK_DOWN_MS = 5000, FULL_SYNC_FAILURES_MAX = 5 };
 
 /* ---- Joining ---- */
 
@@ -36,8 +36,8 @@ enum err operation_join(const struct operation *op)
     snprintf(bus_port, sizeof bus_port, "%u", op->other->row.bus_port);
     TRY(operation_provision(op, op->other, op->node));
     TRY(operation_send(op, op->node, NET_WORDS("MEET", numeric_address(op->other), port, bus_port)));
-    e = operation_await(op, "joins the cluster", OPERATION_GOSSIP_MS, knows_both);
-    if (e == ERR_BUSY)
+    e = operation_await(op, "joins the cluster", knows_both);
+    if (e == ERR_AGAIN)
         return err_set(
             e,
             "%s and %s do not reach each other on the cluster bus: check that the ports %u and %s are open, and that tls-cluster is the same",
@@ -54,34 +54,44 @@ static bool follows(const struct operation *op, const struct node_table *view)
     return row != NULL && strcmp(row->master, op->other->row.id) == 0;
 }
 
+struct copy_watch {
+    struct waiter copying, connecting;
+    bool was_copying;
+    unsigned failures;
+};
+
 /* While no full sync runs, the master may be gone, so the caller soon takes a new census. */
-static enum err pause_for_copy(const struct operation *op, struct slice info, struct waiter *copying, struct waiter *connecting)
+static enum err pause_for_copy(const struct operation *op, struct slice info, struct copy_watch *w)
 {
+    const bool is_copying = info_text_is(info, "master_sync_in_progress", "1");
     char why[NET_CALL_PROBLEM_SIZE / 2];
     enum err e;
 
-    if (info_text_is(info, "master_sync_in_progress", "1")) {
-        copying->done_bytes = info_text_number(info, "master_sync_read_bytes");
-        copying->total_bytes = info_text_number(info, "master_sync_total_bytes");
-        waiter_extend(connecting);
-        if (copying->done_bytes == 0 || copying->done_bytes >= copying->total_bytes)
-            waiter_extend(copying); /* it waits for its turn or loads the data, and repl-timeout watches over that */
-        return waiter_pause(copying, "%s receives its full sync", ADDRESS_OF(op->node));
+    w->failures += w->was_copying && !is_copying;
+    w->was_copying = is_copying;
+    if (is_copying) {
+        w->copying.done_bytes = info_text_number(info, "master_sync_read_bytes");
+        w->copying.total_bytes = info_text_number(info, "master_sync_total_bytes");
+        waiter_extend(&w->connecting);
+        waiter_extend(&w->copying); /* repl-timeout ends a full sync that stalls */
+        return waiter_pause(&w->copying, "%s receives its full sync", ADDRESS_OF(op->node));
     }
     info_text_copy(why, sizeof why, info_text_field(info, "master_link_last_error"));
-    e = waiter_pause(connecting, "%s connects to its master%s%s", ADDRESS_OF(op->node), why[0] != '\0' ? ": " : "", why);
-    return e == ERR_BUSY ? ERR_AGAIN : e;
+    if (w->failures == FULL_SYNC_FAILURES_MAX)
+        return err_set(ERR_INVALID, "the full sync of %s has failed %u times: %s", ADDRESS_OF(op->node), w->failures, why);
+    e = waiter_pause(&w->connecting, "%s connects to its master", ADDRESS_OF(op->node));
+    return e == ERR_BUSY ? err_set(ERR_AGAIN, "%s cannot connect to its master: %s", ADDRESS_OF(op->node), why) : e;
 }
 
 enum err operation_await_copy(const struct operation *op)
 {
-    struct waiter copying = {.admin = op->admin}, connecting = {.admin = op->admin, .patience_ms = LINK_DOWN_MS};
+    struct copy_watch w = {.copying = {.admin = op->admin}, .connecting = {.admin = op->admin, .patience_ms = LINK_DOWN_MS}};
     struct answer info = {0};
     enum err e;
 
     while ((e = operation_info(op, op->node, "replication", &info)) == OK &&
            info_text_is(buf_slice(&info.text), "master_link_status", "down"))
-        if ((e = pause_for_copy(op, buf_slice(&info.text), &copying, &connecting)) != OK)
+        if ((e = pause_for_copy(op, buf_slice(&info.text), &w)) != OK)
             break;
     answer_free(&info);
     return e;
@@ -90,10 +100,10 @@ enum err operation_await_copy(const struct operation *op)
 enum err operation_replicate(const struct operation *op)
 {
     TRY(census_node_has_left(op->census, op->node) ? operation_join(op) : operation_provision(op, op->other, op->node));
-    TRY(operation_await(op, "gets to know its master", OPERATION_GOSSIP_MS, knows_both));
+    TRY(operation_await(op, "gets to know its master", knows_both));
     TRY(operation_send_in_role(op, "REPLICATE", op->other->row.id));
     TRY(operation_await_copy(op));
-    return operation_await(op, "becomes known as a replica", OPERATION_GOSSIP_MS, follows);
+    return operation_await(op, "becomes known as a replica", follows);
 }
 
 /* ---- Failing over ---- */
@@ -107,7 +117,7 @@ static bool has_taken_over(const struct operation *op, const struct node_table *
 
 static enum err fail_over_group(const struct operation *op)
 {
-    struct waiter w = {.admin = op->admin, .patience_ms = FAILOVER_MS};
+    struct waiter w = {.admin = op->admin, .patience_ms = OPERATION_GOSSIP_MS};
     struct answer info = {0};
     char port[PORT_TEXT_SIZE];
     enum err e;
@@ -120,21 +130,16 @@ static enum err fail_over_group(const struct operation *op)
         if ((e = waiter_pause(&w, "%s takes over", ADDRESS_OF(op->node))) != OK)
             break;
     answer_free(&info);
-    return e;
+    return e == ERR_BUSY ? ERR_AGAIN : e;
 }
 
 /* The nodes give up a planned failover after five seconds, and it is safe to try again. */
 enum err operation_fail_over(const struct operation *op)
 {
-    enum err e;
-
-    if (op->census->kind == CENSUS_GROUP) {
-        e = fail_over_group(op);
-    } else {
-        TRY(operation_send(op, op->node, NET_WORDS("FAILOVER")));
-        e = operation_await(op, "takes over", FAILOVER_MS, has_taken_over);
-    }
-    return e == ERR_BUSY ? ERR_AGAIN : e;
+    if (op->census->kind == CENSUS_GROUP)
+        return fail_over_group(op);
+    TRY(operation_send(op, op->node, NET_WORDS("FAILOVER")));
+    return operation_await(op, "takes over", has_taken_over);
 }
 
 /* ---- Leaving ---- */

@@ -88,10 +88,11 @@ static enum err ask_view(const struct operation *op, const struct census_node *n
     return e;
 }
 
-enum err operation_await(const struct operation *op, const char *what, msec_t timeout_ms, operation_condition *holds)
+enum err operation_await(const struct operation *op, const char *what, operation_condition *holds)
 {
     const struct census_node *const asked[] = {op->node, op->other, &op->census->nodes[op->census->seed]};
-    struct waiter w = {.admin = op->admin, .patience_ms = timeout_ms};
+    struct waiter w = {.admin = op->admin, .patience_ms = OPERATION_GOSSIP_MS};
+    enum err e;
 
     for (size_t i = 0; i < sizeof asked / sizeof(const struct census_node *);) {
         bool done = asked[i] == NULL;
@@ -100,8 +101,8 @@ enum err operation_await(const struct operation *op, const char *what, msec_t ti
             TRY(ask_view(op, asked[i], holds, &done));
         if (done)
             i++;
-        else
-            TRY(waiter_pause(&w, "%s %s", ADDRESS_OF(op->node), what));
+        else if ((e = waiter_pause(&w, "%s %s", ADDRESS_OF(op->node), what)) != OK)
+            return e == ERR_BUSY ? err_set(ERR_AGAIN, "waiting until %s %s", ADDRESS_OF(op->node), what) : e;
     }
     return OK;
 }

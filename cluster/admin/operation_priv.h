@@ -8,7 +8,7 @@
 
 #include "cluster/admin/census.h"
 
-enum { OPERATION_GOSSIP_MS = 30000 };
+enum { OPERATION_GOSSIP_MS = 8000 };
 
 struct operation {
     const struct admin *admin;
@@ -32,9 +32,9 @@ enum err operation_send(const struct operation *op, const struct census_node *to
 /* The same for a subcommand that deletes the data of op->node. The node must still have the master that the census found. */
 enum err operation_send_in_role(const struct operation *op, const char *subcommand, const char *argument) WARN_UNUSED;
 
-/* Waits until the condition holds in the list of nodes of the seed, and of the operation's nodes. ERR_BUSY: it did not in time. */
+/* Waits until the condition holds in the list of nodes of the seed, and of the operation's nodes. ERR_AGAIN after OPERATION_GOSSIP_MS. */
 typedef bool operation_condition(const struct operation *op, const struct node_table *view);
-enum err operation_await(const struct operation *op, const char *what, msec_t timeout_ms, operation_condition *holds) WARN_UNUSED;
+enum err operation_await(const struct operation *op, const char *what, operation_condition *holds) WARN_UNUSED;
 
 /* Asks for one section of INFO. It frees what *out held before. */
 enum err operation_info(const struct operation *op, const struct census_node *n, const char *section, struct answer *out) WARN_UNUSED;

@@ -7,14 +7,14 @@
 
 #include <stdio.h>
 
-enum { SEEDS_MAX = 3, RATE_BYTES_MIN = 1 << 20, LEFT_MAX_MS = INT32_MAX };
+enum { SEEDS_MAX = 3, REPEATS_MAX = 20, RATE_BYTES_MIN = 1 << 20, LEFT_MAX_MS = INT32_MAX };
 
 struct run {
     const struct admin *admin;
     const struct pursuit *pursuit;
     struct census_options options;
     struct net_endpoint seeds[SEEDS_MAX];
-    unsigned copies;
+    unsigned copies, repeats;
     bool has_plan, is_done;
 
     struct waiter waiter;
@@ -110,6 +110,9 @@ static enum err take_step(struct run *r, const struct census *c, const struct pl
     }
     TRY(step->kind == PLAN_RESTART ? r->pursuit->restart(r->pursuit->context, c, step->node) : perform_step(r->admin, c, step));
     r->waiter = (struct waiter){.admin = r->admin};
+    r->repeats = is_new ? 0 : r->repeats + plan_step_is_action(step);
+    if (r->repeats == REPEATS_MAX)
+        return err_set(ERR_BUSY, "something undoes this step again and again: %s", step->text);
     return OK;
 }
 

@@ -36,7 +36,7 @@ static enum err find_master(struct change *c)
 {
     const struct census_options options = {
         .seeds = &c->wanted->seed, .seed_count = 1, .candidates = c->wanted->joining, .candidate_count = c->wanted->joining_count};
-    struct waiter w = {.admin = c->admin, .patience_ms = OPERATION_GOSSIP_MS};
+    struct waiter w = {.admin = c->admin};
     char why[NET_CALL_PROBLEM_SIZE];
 
     for (;;) {

@@ -52,7 +52,7 @@ enum err operation_assign(const struct operation *op)
     const enum err e = operation_send(op, op->node, c->words, c->count);
 
     free(c);
-    return e == OK ? operation_await(op, "announces its slots", OPERATION_GOSSIP_MS, have_new_owner) : e;
+    return e == OK ? operation_await(op, "announces its slots", have_new_owner) : e;
 }
 
 /* ---- Migrations ---- */
@@ -122,7 +122,7 @@ enum err operation_await_migrations(const struct operation *op)
 /* Slots keep the guarantee of synchronous replication only if the target has it before they move. */
 static enum err await_sync_mode(const struct operation *op)
 {
-    struct waiter w = {.admin = op->admin, .patience_ms = OPERATION_GOSSIP_MS};
+    struct waiter w = {.admin = op->admin};
     struct answer info = {0};
     enum err e;
 
@@ -172,9 +172,7 @@ enum err operation_move(const struct operation *op)
 
     TRY(require_cairn(op->node));
     TRY(require_cairn(op->other));
-    e = operation_await(op, "agrees with the target on the owners of the slots", OPERATION_GOSSIP_MS, can_migrate);
-    if (e != OK)
-        return e == ERR_BUSY ? ERR_AGAIN : e;
+    TRY(operation_await(op, "agrees with the target on the owners of the slots", can_migrate));
     if (op->other->row.slot_count == 0)
         TRY(prepare_new_shard(op));
     c = slot_command_new(op->slots, NET_WORDS("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"));
@@ -185,6 +183,5 @@ enum err operation_move(const struct operation *op)
     if (e != OK)
         return e == ERR_CLOSED || strstr(err_text(), ": NOPERM ") != NULL ? e : ERR_AGAIN;
     TRY(operation_await_migrations(op));
-    e = operation_await(op, "announces the new owner of its slots", OPERATION_GOSSIP_MS, have_new_owner);
-    return e == ERR_BUSY ? ERR_AGAIN : e;
+    return operation_await(op, "announces the new owner of its slots", have_new_owner);
 }

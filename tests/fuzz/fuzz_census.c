@@ -3,6 +3,7 @@
  */
 #include "base/alloc.h"
 #include "cluster/admin/census.h"
+#include "cluster/plan/plan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -21,6 +22,20 @@ static void answer_calls(void *context, struct net_call *calls, size_t count)
         for (size_t i = 0; i < c->count && c->error == OK; i++)
             c->error = answer_read(context, &c->replies.items[i]) == OK ? OK : ERR_IO;
     }
+}
+
+/* The planner must cope with whatever the nodes say. */
+static void plan(const struct census *c, enum plan_job job)
+{
+    struct plan_goal goal;
+    struct plan_step step;
+
+    plan_goal_init(&goal, job, &c->inventory);
+    goal.wishes[c->count - 1].joins = true;
+    goal.wishes[0].leaves = goal.wishes[0].restarts = true;
+    plan_next(&c->inventory, &goal, &step);
+    plan_step_fini(&step);
+    plan_goal_fini(&goal);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -42,6 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check(c->seed < c->count && c->candidates[0] < c->count);
         for (size_t i = 0; i < c->count; i++)
             check(c->nodes[i].row.slot_count <= SLOTS && strpbrk(c->nodes[i].row.id, " /\n") == NULL);
+        plan(c, (enum plan_job)((choice >> 4) % (PLAN_JOB_RESTART + 1)));
     }
     census_free(c);
     buf_free(&source.in);

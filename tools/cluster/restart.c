@@ -196,7 +196,7 @@ static enum err restart_all(struct restart *r)
         e = hand_back(r, c, &w);
         census_free(c);
         if (e != ERR_AGAIN)
-            return e;
+            return e == OK ? pursue(w.admin, &p) : e; /* it spreads the masters if they were crowded before */
         TRY(waiter_pause(&w, "%s", err_text()));
     }
 }

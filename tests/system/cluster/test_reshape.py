@@ -168,7 +168,7 @@ def _() -> None:
         successor = c.add_server(availability_zone=master.options["availability_zone"])
         wait_until(lambda: replica.info("replication")["role"] == "master", 30, "the replica takes over")
         tool("replace", seed, master.address, successor.address)
-        true([replica, successor] in shards(c), "the new node has taken the place")
+        true({replica, successor} in map(set, shards(c)), "the new node has taken the place")
         says(tool("replace", seed, master.address, successor.address), "Nothing to do")
 
         lost = c.id_of(successor)
@@ -176,7 +176,7 @@ def _() -> None:
         emptied = c.add_server(port=successor.port, availability_zone=successor.options["availability_zone"])
         wait_until(lambda: "noaddr" in c.table(before[0][0])[lost]["flags"], 30, "the old node has lost its address")
         tool("replace", seed, emptied.address, emptied.address)
-        true([replica, emptied] in shards(c), "the node with the new disk has taken its old place")
+        true({replica, emptied} in map(set, shards(c)), "the node with the new disk has taken its old place")
         read_back(replica.port, 200)
 
         discard(c, replica, emptied)
