@@ -2,7 +2,7 @@
  * config_command.c - shows and sets directives on all nodes.
  *
  * A change has up to four steps, so that the nodes can log in to each other after each: the ordinary directives; the new requirepass as a
- * second password of the default user; masteruser and masterauth; and requirepass, which removes the old password.
+ * second password of the default user; the logins that nodes use; and requirepass, which removes the old password.
  */
 #include "base/alloc.h"
 #include "base/clock.h"
@@ -100,11 +100,7 @@ static enum err add_pair(struct change *c, const char *const pair[2])
     for (size_t i = 0; i < c->names.count; i++)
         if (strcmp(c->names.items[i], name) == 0)
             return err_set(ERR_SYNTAX, "a directive is named twice");
-    if (strcmp(name, "masteruser") == 0 || strcmp(name, "primaryuser") == 0)
-        c->logins.masteruser = pair[1];
-    else if (strcmp(name, "masterauth") == 0 || strcmp(name, "primaryauth") == 0)
-        c->logins.masterauth = pair[1];
-    else
+    if (!lockout_note_directive(&c->logins, (struct setting){slice_str(name), slice_str(pair[1])}))
         part = strcmp(name, "requirepass") == 0 ? PASSWORD : ORDINARY;
     if (part == PASSWORD)
         note_password(c, pair[1]);
@@ -139,11 +135,13 @@ static enum err check_directive(const struct settings *all, struct setting wante
         "cluster-announce-client-ipv4,cluster-announce-client-ipv6,replica-announce-ip,slave-announce-ip";
     const char *name = (const char *)wanted.name.data;
     const bool is_identity = wanted.value.size > 0 && info_text_lists(slice_str(identities), name);
+    /* Certificates may move to a common path, because a node refuses files that it cannot use. */
+    const bool is_local = directive_is_local(wanted.name) && !glob_match(SLICE_LITERAL("tls-*-file*"), wanted.name, true);
 
     for (size_t i = 0; i < all->count; i++)
         if (settings_directive(&all->nodes[i], name).data == NULL)
             return err_set(ERR_INVALID, "%s has no directive %s", NET_ENDPOINT_TEXT(&all->nodes[i].node->endpoint), name);
-    if (all->count > 1 && (is_identity || (directive_is_local(wanted.name) && has_own_values(all, wanted))))
+    if (all->count > 1 && (is_identity || (is_local && has_own_values(all, wanted))))
         return err_set(ERR_INVALID, "each node has its own %s: change it there with CONFIG SET and CONFIG REWRITE", name);
     return OK;
 }
@@ -267,8 +265,8 @@ static enum err await_archive(const struct rollout *r)
 
 static bool links_as_default(const struct rollout *r, const struct change *c)
 {
-    const struct slice user =
-        c->logins.masteruser != NULL ? slice_str(c->logins.masteruser) : settings_directive(&r->settings.nodes[0], "masteruser");
+    const struct slice user = c->logins.users[LOGIN_LINK] != NULL ? slice_str(c->logins.users[LOGIN_LINK])
+                                                                  : settings_directive(&r->settings.nodes[0], "masteruser");
 
     return slice_equal(lockout_user_or_default(user), SLICE_LITERAL("default"));
 }
@@ -287,7 +285,7 @@ static enum err apply(struct rollout *r, struct change *c)
     TRY(lockout_check(r->session, &r->settings, &c->logins));
     TRY(rollout_prepare(r));
     TRY(apply_pairs(r, &c->pairs[ORDINARY]));
-    if (sets_password && c->pairs[LINK].count > 0 && links_as_default(r, c))
+    if (sets_password && c->pairs[LINK].count > 0)
         TRY(rollout_apply(r, &(struct rollout_step){.context = c, .change = add_second_password}));
     TRY(apply_pairs(r, &c->pairs[LINK]));
     if (sets_password)

@@ -80,9 +80,30 @@ static enum err check_own_login(const struct session *s, const struct node_setti
 
 /* ---- The logins between nodes ---- */
 
-static struct login link_of(const struct node_settings *n)
+static const struct {
+    const char *user, *password, *user_alias, *password_alias, *who;
+} directives[NODE_LOGINS] = {
+    [LOGIN_LINK] = {"masteruser", "masterauth", "primaryuser", "primaryauth", "the other nodes"},
+    [LOGIN_REPAIR] = {"cluster-repair-user", "cluster-repair-auth", "", "", "self-repair"},
+};
+
+bool lockout_note_directive(struct login_change *change, struct setting directive)
 {
-    return (struct login){settings_directive(n, "masteruser"), settings_directive(n, "masterauth")};
+    for (size_t i = 0; i < NODE_LOGINS && directive.name.size > 0; i++) {
+        if (slice_is(directive.name, directives[i].user) || slice_is(directive.name, directives[i].user_alias))
+            change->users[i] = (const char *)directive.value.data;
+        else if (slice_is(directive.name, directives[i].password) || slice_is(directive.name, directives[i].password_alias))
+            change->passwords[i] = (const char *)directive.value.data;
+        else
+            continue;
+        return true;
+    }
+    return false;
+}
+
+static struct login login_of(const struct node_settings *n, enum node_login kind)
+{
+    return (struct login){settings_directive(n, directives[kind].user), settings_directive(n, directives[kind].password)};
 }
 
 static bool is_same_login(struct login a, struct login b)
@@ -96,32 +117,44 @@ static bool link_logs_in(const struct user_access *u, struct login login)
     return user_access_logs_in(u) && !(login.user.size == 0 && login.password.size > 0 && u->needs_no_password);
 }
 
-static enum err check_link(const struct node_settings *to, struct login old, const struct login_change *change, unsigned duties)
+static enum err check_link(const struct node_settings *to, enum node_login kind, struct login old, const struct login_change *change,
+                           unsigned duties)
 {
-    const struct login next = {change->masteruser != NULL ? slice_str(change->masteruser) : old.user,
-                               change->masterauth != NULL ? slice_str(change->masterauth) : old.password};
+    const struct login next = {change->users[kind] != NULL ? slice_str(change->users[kind]) : old.user,
+                               change->passwords[kind] != NULL ? slice_str(change->passwords[kind]) : old.password};
     const struct user_access before = access_now(to, old), after = access_after(to, next, change);
-    const char *lost = user_access_lost_command(&before, &after, duties);
+    const char *lost = user_access_lost_command(&before, &after, duties), *address = NET_ENDPOINT_TEXT(&to->node->endpoint);
+    const char *who = directives[kind].who, *directive = directives[kind].password;
 
-    if (!link_logs_in(&after, next) && !is_same_login(old, next))
-        return err_set(ERR_INVALID,
-                       "%s would refuse the new login of the other nodes: first give the user that password with \"acl setuser\"",
-                       NET_ENDPOINT_TEXT(&to->node->endpoint));
-    if (!link_logs_in(&after, next) && link_logs_in(&before, old))
-        return err_set(ERR_INVALID, "the other nodes could no longer log in to %s: %s", NET_ENDPOINT_TEXT(&to->node->endpoint),
-                       old.user.size == 0 ? "set requirepass and masterauth in one \"config set\", or set another masteruser first"
-                                          : "add the new password, then set masterauth, and remove the old password last");
-    if (lost != NULL)
-        return err_set(ERR_INVALID, "the user with which the nodes log in to each other needs the permission for %s", lost);
-    return OK;
+    if (kind == LOGIN_REPAIR && next.user.size == 0 && next.password.size == 0) /* it then uses the other login */
+        return OK;
+    if (link_logs_in(&after, next))
+        return lost == NULL ? OK : err_set(ERR_INVALID, "the user of %s needs the permission for %s", who, lost);
+    if (!is_same_login(old, next))
+        return err_set(ERR_INVALID, "%s would refuse the new login of %s: first give the user that password with \"acl setuser\"", address,
+                       who);
+    if (!link_logs_in(&before, old))
+        return OK;
+    if (old.user.size == 0)
+        return err_set(ERR_INVALID, "%s could no longer log in to %s: set requirepass and %s in one command, or set %s first", who, address,
+                       directive, directives[kind].user);
+    return err_set(ERR_INVALID, "%s could no longer log in to %s: add a new password, then set %s, and remove the old one last", who,
+                   address, directive);
 }
 
-static bool is_first_with_its_login(const struct settings *all, size_t node)
+static enum err check_links(const struct settings *all, enum node_login kind, const struct login_change *change, unsigned duties)
 {
-    for (size_t i = 0; i < node; i++)
-        if (is_same_login(link_of(&all->nodes[i]), link_of(&all->nodes[node])))
-            return false;
-    return true;
+    for (size_t from = 0; from < all->count; from++) {
+        const struct login login = login_of(&all->nodes[from], kind);
+        bool is_checked = false;
+
+        for (size_t earlier = 0; earlier < from && !is_checked; earlier++)
+            is_checked = is_same_login(login, login_of(&all->nodes[earlier], kind));
+        for (size_t to = 0; to < all->count && !is_checked; to++)
+            if (!all->nodes[to].node->row.is_witness)
+                TRY(check_link(&all->nodes[to], kind, login, change, duties));
+    }
+    return OK;
 }
 
 enum err lockout_check(const struct session *s, const struct settings *all, const struct login_change *change)
@@ -130,12 +163,8 @@ enum err lockout_check(const struct session *s, const struct settings *all, cons
 
     for (size_t i = 0; i < all->count && change->edit_count > 0; i++)
         TRY(check_own_login(s, &all->nodes[i], change));
-    for (size_t from = 0; from < all->count && all->count > 1; from++) {
-        if (!is_first_with_its_login(all, from))
-            continue;
-        for (size_t to = 0; to < all->count; to++)
-            if (!all->nodes[to].node->row.is_witness)
-                TRY(check_link(&all->nodes[to], link_of(&all->nodes[from]), change, duties));
-    }
-    return OK;
+    if (all->count == 1)
+        return OK;
+    TRY(check_links(all, LOGIN_LINK, change, duties));
+    return check_links(all, LOGIN_REPAIR, change, USER_ADMINISTERS);
 }

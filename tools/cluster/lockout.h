@@ -14,11 +14,17 @@ struct user_edit {
     size_t rule_count;
 };
 
+/* The logins that nodes use: masteruser with masterauth, and cluster-repair-user with cluster-repair-auth. */
+enum node_login { LOGIN_LINK, LOGIN_REPAIR, NODE_LOGINS };
+
 struct login_change {
     const struct user_edit *edits; /* on every node */
     size_t edit_count;
-    const char *masteruser, *masterauth; /* NULL if they stay */
+    const char *users[NODE_LOGINS], *passwords[NODE_LOGINS]; /* NULL if they stay */
 };
+
+/* Records the value and returns true if the directive is a part of one of those logins. */
+bool lockout_note_directive(struct login_change *change, struct setting directive);
 
 /* Call this before connecting. An interrupted run may have replaced the tool's own password on some nodes already. */
 void lockout_learn_passwords(struct session *s, const struct user_edit *edit);

@@ -184,6 +184,10 @@ def _() -> None:
         equal(["warning" in quietly(*acl, "setuser", "link", "<old-secret") for _ in range(2)], [False, True])
         equal([accepts(node, "link", "old-secret") for node in nodes], [False] * 2)
 
+        quietly(*acl, "setuser", "repair", "on", ">repair-secret", "+@all")
+        quietly(*config, "set", "cluster-repair-user", "repair", "cluster-repair-auth", "repair-secret")
+        refused("self-repair could no longer log in", *acl, "deluser", "repair")
+
         ask(nodes[0], "ACL", "SETUSER", "app", "(~a +get)")
         ask(nodes[1], "ACL", "SETUSER", "stray")
         equal(re.findall(r"user (\w+) differs", quietly(*acl)), ["app", "stray"])

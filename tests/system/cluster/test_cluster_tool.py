@@ -84,7 +84,9 @@ def _() -> None:
         equal(tool("move", a, "--to", b, "--r", "0-6", "--r=7", "--si"), plan)
         for wrong in (["--s"], ["-a", "--simulate"], ["--simulate=yes"], ["--json"], [b], ["--pasword=secret"]):
             true("secret" not in tool("move", a, "--to", b, "--range", "0-7", *wrong, status=2), str(wrong))
-        tool("rebalance", a)
+        tool("acl", a, "setuser", "slots", "on", ">secret", "+cluster|nodes", "+cluster|migrateslots", "+cluster|getslotmigrations")
+        for words in (("move", a, "--to", b, "--range", "0-7"), ("rebalance", a)):
+            true("success" in tool(*words, "--user", "slots", "-a", "secret"), "the user needs no permission for INFO")
         for tag in cluster.tags_of(cluster.nodes[0], 60):
             c.must("SET", f"{{{tag}}}", os.urandom(500_000))
         c.must("SAVE")
