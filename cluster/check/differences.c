@@ -183,14 +183,16 @@ void check_functions(struct inspection *in)
     finish(in, &c);
 }
 
+/*
+ * These directives may differ because they suit a machine, set one replica apart, or list nodes in any order. Aliases would repeat a
+ * finding, and check_users sees the effect of requirepass.
+ */
 static bool is_compared(struct slice name)
 {
     struct slice exempt = SLICE_LITERAL(
-        "maxmemory maxmemory-clients maxclients set-dirty-bytes-max workers *-threads io-engine disk-free-min " /* suit the machine */
-        "daemonize supervised loglevel archive-key-file metrics-enabled metrics-allowed-hosts "
-        "replica-priority replica-announced cluster-replica-no-failover " /* set one replica apart */
-        "cluster-seeds group-nodes group-witnesses "                      /* name the same nodes in any order */
-        "*slave* primary* *ziplist*");                                    /* are aliases */
+        "maxmemory maxmemory-clients maxclients set-dirty-bytes-max workers *-threads io-engine disk-free-min daemonize supervised "
+        "loglevel archive-key-file metrics-enabled metrics-allowed-hosts replica-priority replica-announced cluster-replica-no-failover "
+        "cluster-seeds group-nodes group-witnesses *slave* primary* *ziplist* requirepass user");
 
     while (exempt.size > 0)
         if (glob_match(info_text_take(&exempt, ' '), name, true))

@@ -9,8 +9,10 @@
 #include "cluster/admin/info_text.h"
 #include "cluster/check/findings_print.h"
 #include "cluster/plan/plan.h"
+#include "server/conf/config.h"
 #include "server/http/answer.h"
 #include "server/http/relay.h"
+#include "server/node/node.h"
 #include "server/repair/node_admin.h"
 
 enum { CENSUSES_MAX = 4 }; /* at the same time; each has a connection to every node */
@@ -50,6 +52,7 @@ static void take_census(const struct http_request *r, struct consultation *c, st
     if (r->user != NULL) /* without a password the calls would not log in, and so would run as the default user */
         login.password = r->password[0] != '\0' ? r->password : "nopass";
     nodes = node_admin_open(r->node, &login);
+    nodes->admin.tls |= node_is_cluster(r->node) && config_bool(node_config(r->node), "tls-cluster"); /* as relay.c sends passwords */
     options.seeds = &nodes->self;
     if (census_take(&nodes->admin, &options, &census) == OK) {
         c->admin = &nodes->admin;
