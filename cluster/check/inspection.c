@@ -226,7 +226,7 @@ bool inspection_require(struct inspection *in, const struct inspected *n, const 
 const struct answer *inspection_reply(struct inspection *in, const struct inspected *n, enum question question)
 {
     static const struct advice sign_in = {FINDING_UNKNOWN, "Sign in."};
-    static const struct advice retry = {FINDING_UNKNOWN, "Check again, as a user who may run this command."};
+    static const struct advice retry = {FINDING_UNKNOWN, "Check again when the node serves, as a user who may run this command."};
     const char *const *words = questions[question].words;
     const struct answer *reply;
     const char *why;

@@ -205,11 +205,14 @@ void check_witnesses(struct inspection *in, const struct inspected *n)
  */
 void check_failover(struct inspection *in, const struct inspected *n)
 {
-    static const struct advice risk = {FINDING_WARNING,
-                                       "Start the nodes that are down, and spread masters and replicas over three zones. See "
-                                       "CairnSinglePointOfFailure in docs/monitoring.md."};
+    static const char add[] = "Bring back the copies that are down or behind, or add a replica in another zone with `cairn-cluster add`.";
+    static const char spread[] =
+        "Start the nodes that are down, and spread the masters and witnesses over three zones. See "
+        "CairnSinglePointOfFailure in docs/monitoring.md.";
     const char *reason = FIELD_TEXT(n, "single_point_of_failure_reason");
     const char *name = strstr(reason, " shard "), *cause = strstr(reason, " because ");
+    const bool lacks_voters = strstr(reason, " votes ") != NULL || strstr(reason, " witnesses ") != NULL;
+    const struct advice risk = {FINDING_WARNING, lacks_voters ? spread : add};
 
     if (!inspection_require(in, n, "single_point_of_failure") || info_text_is(n->info, "single_point_of_failure", "0"))
         return;

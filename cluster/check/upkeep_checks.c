@@ -39,7 +39,7 @@ void check_archive(struct inspection *in, const struct inspected *n)
         inspection_report(in, n, gap, "The archive has a gap after the newest backup, so later moments cannot be restored.");
 }
 
-/* A backup may be of one node only. A new shard has time for its first backup, because the keys that it has received are in the last one. */
+/* A backup may be of one node only. A new shard has time for its first backup, because its keys are in the previous one. */
 void check_shard_backup(struct inspection *in, const struct inspected *n)
 {
     static const struct advice partial = {FINDING_WARNING, "Run `cairn-snapshot backup` for the whole cluster."};

@@ -43,6 +43,9 @@ def _() -> None:
         true(any("<img/src=x/onerror=alert(1)> is missing" in f for f in page["findings"]), str(page["findings"]))
         equal((page["checks"]["disk"], browser.do("violations")), ("not checked", []))
         browser.photograph("findings")
+        must(here, "CLUSTER", "REPAIR", "PAUSE")
+        must(here, "CONFIG", "SET", "cluster-repair", "yes")
+        browser.wait("the state of self-repair", lambda page: page["next-step"].startswith("Self-repair: paused"))
         browser.do("press", "Sign out")
         browser.wait("the form alone", lambda page: page["state"].startswith("Sign in") and not page["findings"])
 

@@ -149,6 +149,13 @@ def _() -> None:
         check.clean()
         equal(check.report["checks"]["witnesses"], "ok")
 
+        for node in cluster.nodes:
+            must(node, "CONFIG", "SET", "cluster-repair", "yes")
+        must(first, "CLUSTER", "REPAIR", "PAUSE")
+        check.finds("self-repair", "is paused")
+        must(first, "CLUSTER", "REPAIR", "RESUME")
+        check.clean()
+
 
 @test("check reports a Redis node, sees its open slots, and does not pass what Redis does not report", seconds=200)
 def _() -> None:
