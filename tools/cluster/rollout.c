@@ -120,7 +120,7 @@ static bool needs_rewrite(const struct rollout *r, const struct node_settings *n
 static enum err call_all(const struct rollout *r, const struct rollout_step *step, size_t first)
 {
     const struct settings *all = &r->settings;
-    struct net_call *calls = xcalloc(all->count, sizeof *calls);
+    struct net_call *calls = xcalloc(all->count + 1, sizeof *calls);
     enum err e = OK;
 
     for (size_t i = 0; i < all->count; i++) {

@@ -157,7 +157,7 @@ void settings_fini(struct settings *all)
 
 static bool is_same(struct slice a, struct slice b)
 {
-    return (a.data == NULL) == (b.data == NULL) && slice_equal(a, b);
+    return a.data != NULL && b.data != NULL ? slice_equal(a, b) : a.data == b.data;
 }
 
 struct slice settings_any_value(const struct settings *all, enum setting_kind kind, struct slice name)

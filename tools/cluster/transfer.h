@@ -10,8 +10,8 @@
 enum err transfer_check_idle(const struct slot_map *m, const struct node_row *node, const struct slot_set *slots) WARN_UNUSED;
 
 /*
- * Prints the moves that lead to these owners, which are numbered as in struct node_table. Unless it only simulates, it carries them out, and
- * waits until every node that answers knows the result.
+ * Prints the moves that lead to these owners, which are numbered as in struct node_table. Unless it only simulates, it carries them out,
+ * and waits until every node that answers knows the result.
  */
 enum err transfer_run(const struct slot_map *m, const uint16_t owners[SLOTS], bool simulate) WARN_UNUSED;
 

@@ -375,7 +375,7 @@ static bool verify_shard(const struct slot_map *m, const struct node_row *master
         s.failed = true;
         replicas--;
     }
-    s.nodes = xcalloc(replicas + 1, sizeof(const struct node_row *));
+    s.nodes = xcalloc(m->table.count + 1, sizeof(const struct node_row *));
     e = master->is_failed ? err_set(ERR_IO, "it is down") : replicas > 0 ? compare_shard(&s, master, lag_ms) : OK;
     if (e != OK && e != ERR_CLOSED)
         printf("  the master was NOT compared: %s\n", err_text());
