@@ -4,7 +4,7 @@
 #     docker run -v ./node.conf:/etc/cairn/node.conf cairn:0.8.0 /etc/cairn/node.conf
 #     docker run --rm -it cairn:0.8.0 redis-cli -h ...
 #
-# Clusters: tools/deploy/compose.
+# Clusters: tools/deploy/compose, and docs/kubernetes.md.
 FROM debian:bookworm-slim AS build
 COPY tools/build-packages /
 RUN apt-get update && xargs apt-get install -y --no-install-recommends dpkg-dev file </build-packages
@@ -15,10 +15,10 @@ COPY . /src
 RUN /src/tools/build-deb
 
 FROM debian:bookworm-slim
-COPY --from=build /src/build/deb/*.deb /package/
+COPY --from=build /src/build/deb/cairn-server_*.deb /package/
 # A fixed number, so that volumes can be prepared for it.
 RUN groupadd --system --gid 999 cairn && useradd --system --uid 999 --gid 999 --home /var/lib/cairn cairn \
-    && apt-get update && apt-get install -y --no-install-recommends /package/*.deb redis-tools python3-minimal ca-certificates \
+    && apt-get update && apt-get install -y --no-install-recommends /package/*.deb redis-tools ca-certificates \
     && rm -rf /package /var/lib/apt/lists/* && install -d -o cairn -g cairn /data
 COPY tools/deploy/container-entry tools/deploy/create-cluster /usr/local/bin/
 USER 999:999
