@@ -1,10 +1,13 @@
 # Three masters and their replicas: kubectl apply -f tools/deploy/kubernetes/cairn.yml
 #
+# This file is for a trial. The Helm chart adds passwords, TLS, zones, backups and scaling: see docs/kubernetes.md.
+#
 # No registry has the image. Build it (docker build -t cairn:0.8.0 .) and load it into the cluster's machines, for example with
 # `kind load docker-image` or `minikube image load`; or push it to your own registry and change both `image:` lines.
 #
 # Each pod announces its name in the headless service, so the pods find each other again even if all addresses change together.
-# The job makes the cluster once.
+# The job makes the cluster, with the copies of a shard on different machines. A pod that has lost its volume joins again by itself.
+# If you add requirepass and masterauth, also put the password into the key `password` of a Secret `cairn`, for the job.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -12,6 +15,10 @@ metadata:
 data:
   node.conf: |
     cluster-enabled yes
+    cluster-seeds cairn
+    cluster-repair yes
+    cluster-repair-copies 2
+    cluster-allow-replica-migration no
     dir /data
     protected-mode no
     metrics-port 9121
@@ -57,30 +64,32 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9121"}
     spec:
       terminationGracePeriodSeconds: 120
-      securityContext: {runAsUser: 999, runAsGroup: 999, fsGroup: 999, runAsNonRoot: true}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: cairn}}}
+      securityContext: {runAsUser: 999, runAsGroup: 999, fsGroup: 999, runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector: {matchLabels: {app: cairn}}
       containers:
         - name: cairn
           image: cairn:0.8.0
           imagePullPolicy: IfNotPresent
-          args: [/etc/cairn/node.conf, --cluster-announce-hostname, "$(POD_NAME).cairn"]
-          env: [{name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
+          args: [/config/node.conf, --cluster-announce-hostname, "$(POD_NAME).cairn", --availability-zone, "$(MACHINE)"]
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
           ports: [{containerPort: 6379}, {containerPort: 16379}, {containerPort: 9121}]
-          # A long recovery is not a failure: the start may take an hour.
-          startupProbe: {exec: {command: [sh, -c, "redis-cli PING | grep -q PONG"]}, periodSeconds: 5, failureThreshold: 720}
-          livenessProbe: {exec: {command: [redis-cli, PING]}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-          readinessProbe: {httpGet: {path: /health/ready, port: 9121}, periodSeconds: 5}
+          # The health checks need no password, and answer during a long recovery too.
+          livenessProbe: {httpGet: {path: /health/live, port: 9121}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /health/ready, port: 9121}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 2}
           resources:
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: settings, mountPath: /etc/cairn/node.conf, subPath: node.conf}
+            - {name: settings, mountPath: /config}
       volumes:
         - {name: settings, configMap: {name: cairn}}
   volumeClaimTemplates:
@@ -90,24 +99,20 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: cairn-create
+  name: cairn-setup
 spec:
+  # A job cannot be changed, so it must be gone before this file is applied with another image. It leaves a complete cluster alone.
+  ttlSecondsAfterFinished: 0
   backoffLimit: 20
   template:
     spec:
       restartPolicy: OnFailure
-      securityContext: {runAsUser: 999, runAsGroup: 999, runAsNonRoot: true}
+      securityContext: {runAsUser: 999, runAsGroup: 999, runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: create
           image: cairn:0.8.0
           imagePullPolicy: IfNotPresent
-          # redis-cli hands over addresses, so the names are looked up here.
-          command: [sh, -c]
-          args:
-            - |
-              set --
-              for i in 0 1 2 3 4 5; do
-                  until address=$(getent hosts cairn-$i.cairn | cut -d' ' -f1) && [ -n "$address" ]; do sleep 1; done
-                  set -- "$@" "$address:6379"
-              done
-              exec create-cluster 1 "$@"
+          command: [cairn-cluster, create, "cairn-0.cairn:6379", "cairn-1.cairn:6379", "cairn-2.cairn:6379", "cairn-3.cairn:6379",
+                    "cairn-4.cairn:6379", "cairn-5.cairn:6379"]
+          env: [{name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: cairn, key: password, optional: true}}}]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
