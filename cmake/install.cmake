@@ -6,14 +6,14 @@ set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY ON)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME programs)
 set(deploy ${CMAKE_SOURCE_DIR}/tools/deploy)
 
-install(TARGETS cairn_server cairn-check cairn-cluster cairn-snapshot RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+install(TARGETS cairn_server cairn-check cairn-cluster cairn-kube cairn-snapshot RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES ${deploy}/completion.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME cairn-server)
 foreach(program cairn-check cairn-cluster cairn-snapshot)
     install(CODE "file(CREATE_LINK cairn-server \
         \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DATADIR}/bash-completion/completions/${program}\" SYMBOLIC)")
 endforeach()
 install(FILES ${deploy}/man/cairn-server.1 ${deploy}/man/cairn-check.1 ${deploy}/man/cairn-cluster.1 ${deploy}/man/cairn-snapshot.1
-    DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
+    ${deploy}/man/cairn-kube.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(DIRECTORY tools/dashboards/ DESTINATION ${CMAKE_INSTALL_DATADIR}/cairn/dashboards
     FILES_MATCHING PATTERN "*.json" PATTERN "*.yml" PATTERN __pycache__ EXCLUDE)
 

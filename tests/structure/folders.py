@@ -32,6 +32,7 @@ USES: dict[str, set[str]] = {
     "tools": BELOW_SERVER,
     "tools/cli": {"base"},
     "tools/cluster": {"base", "cluster", "tools", "tools/cli"},
+    "tools/kube": {"base", "cluster", "persistence", "tools", "tools/cli", "tools/cluster"},
     "tools/snapshot": BELOW_SERVER | {"tools", "tools/cli"},
 }
 
@@ -78,7 +79,7 @@ OUTSIDE_HEADERS: dict[str, tuple[str, ...]] = {
     r"rocksdb/(?!c\.h).*": ("engine/store/rocksdb", "bench", "tests"),
     r"uv\.h": ("server", "tests", "bench"),
     r"openssl/.*": ("base/net", "server", "tests", "tools", "persistence/encrypted", "persistence/s3"),
-    r"curl/.*": ("persistence/s3", "tests"),
+    r"curl/.*": ("persistence/s3", "tools/kube", "tests"),
     r"microhttpd\.h": ("server", "tests"),
     r"(lua.*|lauxlib)\.h": ("server/script", "tests", "bench"),
 }

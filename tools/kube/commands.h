@@ -1,0 +1,31 @@
+/*
+ * commands.h - the commands of cairn-kube, and their options.
+ */
+#ifndef CAIRN_TOOLS_KUBE_COMMANDS_H
+#define CAIRN_TOOLS_KUBE_COMMANDS_H
+
+#include "cluster/admin/census.h"
+#include "tools/cli/link_options.h"
+
+/* The strings are borrowed from the command line. */
+struct kube_options {
+    enum census_kind mode;
+
+    /* configure */
+    const char *host, *machine, *zone_label;
+    bool no_password;
+
+    /* prepare and apply */
+    const char *name, *namespace, *domain;
+    long pods, shards, copies;
+    msec_t timeout_ms;
+    struct link_options link;
+    char **restore; /* the command that fills a new installation, or NULL */
+};
+
+/* Each returns ERR_SYNTAX if an option that it needs is missing. */
+enum err configure_run(const struct kube_options *o) WARN_UNUSED;
+enum err job_prepare(const struct kube_options *o) WARN_UNUSED;
+enum err job_apply(const struct kube_options *o) WARN_UNUSED;
+
+#endif
