@@ -1,4 +1,4 @@
-"""peers.py - programs that Debian lacks: Redis 8, Valkey 9, redis-py 7, MinIO, Docker Compose, actionlint.
+"""peers.py - programs that Debian lacks: Redis 8, Valkey 9, redis-py 7, MinIO, Docker Compose, actionlint, Kubernetes, etcd, Helm.
 
 tests/run installs them below build/peers where micromamba is installed; elsewhere the tests that need them are skipped.
 """

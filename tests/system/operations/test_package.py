@@ -198,7 +198,9 @@ def _() -> None:
     with open(DEPLOY + "/kubernetes/cairn.yml") as f:
         pods = [each["spec"]["template"]["spec"] for each in yaml.safe_load_all(f) if "template" in each.get("spec", {})]
     equal([(c["image"], c["imagePullPolicy"]) for pod in pods for c in pod["containers"]], [(image, "IfNotPresent")] * 2)
-    for page in ("docs/install.md", "Dockerfile", "tools/deploy/kubernetes/cairn.yml"):
+    chart = yaml.safe_load(manual.text_of("tools/deploy/helm/cairn/Chart.yaml"))
+    equal([chart["version"], chart["appVersion"]], [version()] * 2, "the Helm chart")
+    for page in ("docs/install.md", "docs/kubernetes.md", "Dockerfile", "tools/deploy/kubernetes/cairn.yml"):
         equal(set(re.findall(r"\bcairn:\d[\d.]*\d", manual.text_of(page))), {image}, page)
 
 
