@@ -113,9 +113,30 @@ static enum err meta_read(struct checked *c)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+/*
+ * The floor of all databases, which is newer than the row of one that has not changed. It holds only for the history that the row "order"
+ * names, as in engine/set/slot/databases.c. *floor stays as it is if there is none.
+ */
+static enum err common_floor_read(struct checked *c, lsn_t *floor)
+{
+    struct store_value row = {0}, order = {0};
+    enum err e = store_meta_get(c->store, SLICE_LITERAL("floor"), &row);
+
+    if (e == OK)
+        e = store_meta_get(c->store, SLICE_LITERAL("order"), &order); /* meta_read has checked its size */
+    if (e == OK && row.bytes.size == 2 * sizeof(lsn_t) && memcmp(row.bytes.data, order.bytes.data + sizeof(lsn_t), sizeof(lsn_t)) == 0)
+        memcpy(floor, row.bytes.data + sizeof(lsn_t), sizeof *floor);
+    store_value_free(&row);
+    store_value_free(&order);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 static enum err rows_read(struct checked *c)
 {
+    lsn_t common_floor = 0;
+
     TRY(meta_read(c));
+    TRY(common_floor_read(c, &common_floor));
     for (unsigned db = 0; db < DATABASES_MAX; db++) {
         struct database *d = &c->databases[db];
 
@@ -128,6 +149,8 @@ static enum err rows_read(struct checked *c)
         TRY(check_rows(c->store, d->family, d->rows, row_finding, c));
         if (d->rows->floor == 0)
             d->rows->floor = store_family_born(d->family) + 1;
+        if (d->rows->floor < common_floor)
+            d->rows->floor = common_floor;
     }
     return OK;
 }

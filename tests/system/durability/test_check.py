@@ -7,7 +7,7 @@ import subprocess
 from harness.random_commands import Commands
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, skip, test, true
-from harness.server import SUBJECT, Server, subject_is_redis
+from harness.server import SUBJECT, Server, subject_is_redis, wait_until
 
 import random
 
@@ -93,3 +93,17 @@ def _():
         shutil.rmtree(log)
         os.rename(kept, log)
         equal(check(server.folder)[0], 0, "its own log again")
+
+
+@test("a database that has not changed needs none of the log that was trimmed meanwhile")
+def _() -> None:
+    need_tool()
+    with Server(wal_retention_bytes=0, wal_segment_bytes="1mb", wal_floor_bytes_max="1mb") as server:
+        with server.connect() as c:
+            c.pipeline([("SELECT", 1), ("SET", "key", 1)])
+        server.restart()
+        with server.connect() as c:
+            wait_until(lambda: c.must("SET", "key", "v" * 500000) and int(server.info()["wal_first"]) > 1 << 20, 30, "the log is trimmed")
+        server.stop()
+        status, _, errors = check(server.folder)
+        equal((status, errors), (0, ""))
