@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/num.h"
 #include "base/rng.h"
+#include "engine/store/store.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -171,6 +172,65 @@ START_TEST(set__some_keys_of_a_slot_are_as_many_as_asked_for_until_none_is_left)
 }
 END_TEST
 
+static size_t delete_first_page(size_t count)
+{
+    struct buf names = {0};
+    size_t deleted = 0;
+    uint64_t next;
+    char *rest;
+
+    ck_assert(set_scan(h->set, 0, SLOTS, 0, count, h->now_ms, collect_name, &names, &next) == OK);
+    buf_append(&names, "", 1);
+    for (char *name = strtok_r((char *)names.data, " ", &rest); name != NULL; name = strtok_r(NULL, " ", &rest), deleted++)
+        delete(name);
+    buf_free(&names);
+    return deleted;
+}
+
+static void put_tagged(int count)
+{
+    char key[16];
+
+    for (int i = 0; i < count; i++) {
+        snprintf(key, sizeof key, "{t}%d", i);
+        put(key);
+    }
+}
+
+START_TEST(set__scans_from_cursor_0_pass_over_each_deleted_row_once)
+{
+    enum { KEYS = 1000 };
+    uint64_t passed = 0;
+
+    put_tagged(KEYS);
+    while (set_keys(h->set, 0) > 0) {
+        harness_cool(h);
+        passed -= store_deleted_passed();
+        ck_assert_uint_gt(delete_first_page(KEYS / 10), 0);
+        passed += store_deleted_passed();
+    }
+    ck_assert_uint_le(passed, KEYS);
+}
+END_TEST
+
+/* They return in the place of their tombstones, and in the second run they also leave memory. */
+START_TEST(set__a_scan_finds_keys_that_return_after_it_has_seen_them_deleted)
+{
+    enum { KEYS = 300 };
+
+    put_tagged(KEYS);
+    harness_cool(h);
+    put_tagged(KEYS / 2);
+    while (delete_first_page(10) > 0)
+        continue;
+    ck_assert_uint_eq(set_keys(h->set, 0), 0);
+    put_tagged(KEYS);
+    if (_i == 1)
+        harness_cool(h);
+    ck_assert_uint_eq(delete_first_page(KEYS), KEYS);
+}
+END_TEST
+
 /*
  * In memory, on disk, and a quarter on disk. Every second key has been deleted. The keys are in slot 9, because a draw locks each slot
  * before theirs, which is slow under the thread sanitizer.
@@ -265,6 +325,8 @@ int main(void)
     tcase_add_loop_test(tc, set__scan_takes_a_large_slot_in_a_bounded_number_of_pages, 0, 2);
     tcase_add_loop_test(tc, set__some_keys_of_a_slot_are_as_many_as_asked_for_until_none_is_left, 0, 3);
     tcase_add_loop_test(tc, set__a_random_key_is_any_that_exists_wherever_it_is, 0, 3);
+    tcase_add_test(tc, set__scans_from_cursor_0_pass_over_each_deleted_row_once);
+    tcase_add_loop_test(tc, set__a_scan_finds_keys_that_return_after_it_has_seen_them_deleted, 0, 2);
     tcase_add_test(tc, set__hidden_slots_are_counted_and_walked_only_by_who_names_them);
     return suite_run("scan", tc);
 }
