@@ -6,24 +6,17 @@
 #include "base/array.h"
 #include "engine/json/parse.h"
 
-struct edit {
-    size_t at, remove;
-    struct json_run with;
-    size_t anchor; /* the arrays and objects around this offset change their size: a replaced value, or the head of a spliced container */
-    int64_t more;  /* children of that container */
-};
-
-static struct edit *all_of(const struct json_edits *e)
+static struct json_edit *all_of(const struct json_edits *e)
 {
-    return (struct edit *)(void *)e->list.data;
+    return (struct json_edit *)(void *)e->list.data;
 }
 
-static int64_t growth_of(const struct edit *edit)
+static int64_t growth_of(const struct json_edit *edit)
 {
     return (int64_t)edit->with.size - (int64_t)edit->remove;
 }
 
-static void add(struct json_edits *e, struct edit edit)
+static void add(struct json_edits *e, struct json_edit edit)
 {
     buf_append(&e->list, &edit, sizeof edit);
     e->count++;
@@ -38,14 +31,25 @@ void json_edits_free(struct json_edits *e)
 
 void json_edit_replace(struct json_edits *e, const uint8_t *document, const uint8_t *value, struct json_run with)
 {
-    add(e, (struct edit){(size_t)(value - document), json_size(value), with, (size_t)(value - document), 0});
+    add(e, (struct json_edit){(size_t)(value - document), json_size(value), with, (size_t)(value - document), 0, false});
+}
+
+void json_edit_extend(struct json_edits *e, const uint8_t *document, const uint8_t *string, struct json_run with)
+{
+    json_edit_replace(e, document, string, with);
+    all_of(e)[e->count - 1].extends = true;
+}
+
+void json_edit_touch(struct json_edits *e)
+{
+    add(e, (struct json_edit){.at = JSON_HEAD_BYTES, .anchor = 1});
 }
 
 void json_edit_splice(struct json_edits *e, const uint8_t *document, const uint8_t *container, const uint8_t *from, const uint8_t *to,
                       struct json_run with, int64_t more)
 {
     if (from < to || with.size > 0)
-        add(e, (struct edit){(size_t)(from - document), (size_t)(to - from), with, (size_t)(container - document) + 1, more});
+        add(e, (struct json_edit){(size_t)(from - document), (size_t)(to - from), with, (size_t)(container - document) + 1, more, false});
 }
 
 static int order_of(size_t a, size_t b)
@@ -56,7 +60,7 @@ static int order_of(size_t a, size_t b)
 /* Where an inner array ends, its own new elements come before those of the outer one. The rest only makes the order total. */
 static int by_place(const void *left, const void *right)
 {
-    const struct edit *a = left, *b = right;
+    const struct json_edit *a = left, *b = right;
 
     if (a->at != b->at)
         return order_of(a->at, b->at);
@@ -65,12 +69,12 @@ static int by_place(const void *left, const void *right)
 
 static int by_anchor(const void *left, const void *right)
 {
-    return order_of(((const struct edit *)left)->anchor, ((const struct edit *)right)->anchor);
+    return order_of(((const struct json_edit *)left)->anchor, ((const struct json_edit *)right)->anchor);
 }
 
 enum err json_edits_settle(struct json_edits *e, const uint8_t *document)
 {
-    struct edit *all = all_of(e);
+    struct json_edit *all = all_of(e);
     size_t kept = 0, gone_from = 0, gone_to = 0;
     int64_t size = (int64_t)json_size(document);
 
@@ -92,7 +96,7 @@ enum err json_edits_settle(struct json_edits *e, const uint8_t *document)
 
 /* Takes the edits, sorted by anchor, that lie inside a container, and returns how much it grows. JSON_DEPTH_MAX bounds the recursion. */
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static int64_t resize(uint8_t *document, size_t container, const struct edit **next, const struct edit *last)
+static int64_t resize(uint8_t *document, size_t container, const struct json_edit **next, const struct json_edit *last)
 {
     uint8_t *v = document + container;
     size_t end = container + json_size(v), child = container + JSON_HEAD_BYTES;
@@ -121,7 +125,7 @@ static int64_t resize(uint8_t *document, size_t container, const struct edit **n
 /* The bytes behind an edit, up to the next one, move by the growth of all edits so far. */
 static void move_gap(const struct json_edits *e, uint8_t *document, size_t old_size, size_t i, int64_t shift)
 {
-    const struct edit *all = all_of(e);
+    const struct json_edit *all = all_of(e);
     size_t from = all[i].at + all[i].remove, to = i + 1 < e->count ? all[i + 1].at : old_size;
 
     memmove(document + from + shift, document + from, to - from);
@@ -129,8 +133,8 @@ static void move_gap(const struct json_edits *e, uint8_t *document, size_t old_s
 
 void json_edits_apply(struct json_edits *e, uint8_t *document)
 {
-    struct edit *all = all_of(e);
-    const struct edit *next = all;
+    struct json_edit *all = all_of(e);
+    const struct json_edit *next = all;
     size_t old_size = json_size(document);
     bool resizes = false;
     int64_t shift = 0;

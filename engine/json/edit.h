@@ -16,15 +16,29 @@ struct json_run {
     size_t at, size;
 };
 
+struct json_edit {
+    size_t at, remove;
+    struct json_run with;
+    size_t anchor; /* the arrays and objects around this offset change their size: a replaced value, or the head of a spliced container */
+    int64_t more;  /* children of that container */
+    bool extends;  /* json_edit_extend */
+};
+
 /* Zeroed is empty. */
 struct json_edits {
     struct buf bytes; /* the caller appends new values here */
     size_t count;     /* of the changes */
     size_t size;      /* after json_edits_settle: of the changed document */
-    struct buf list;  /* private */
+    struct buf list;  /* private to this folder */
 };
 
 void json_edits_free(struct json_edits *e);
+
+/* Settled edits are in the order of the document. */
+static inline const struct json_edit *json_edits_at(const struct json_edits *e, size_t i)
+{
+    return (const struct json_edit *)(const void *)e->list.data + i;
+}
 
 /* What was appended to e->bytes since it had that size. */
 static inline struct json_run json_edits_since(const struct json_edits *e, size_t size)
@@ -33,6 +47,12 @@ static inline struct json_run json_edits_since(const struct json_edits *e, size_
 }
 
 void json_edit_replace(struct json_edits *e, const uint8_t *document, const uint8_t *value, struct json_run with);
+
+/* Replaces a string with one that begins with it. */
+void json_edit_extend(struct json_edits *e, const uint8_t *document, const uint8_t *string, struct json_run with);
+
+/* Adds an edit that counts as a change, but leaves the document as it is. The root must be an array or an object. */
+void json_edit_touch(struct json_edits *e);
 
 /* Puts whole children in the place of those between `from` and `to`. more: how the count of the array or object changes. */
 void json_edit_splice(struct json_edits *e, const uint8_t *document, const uint8_t *container, const uint8_t *from, const uint8_t *to,

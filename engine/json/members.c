@@ -19,7 +19,7 @@ void json_members_index(struct json_members *m, const uint8_t *object)
 {
     size_t cells = JSON_MEMBERS_FEW;
 
-    while (cells < 2 * (size_t)json_count(object))
+    while (cells < 2 * (size_t)json_count(object) && cells < json_size(object)) /* an excerpt may have far fewer than its count */
         cells *= 2;
     *m = (struct json_members){.object = object, .mask = cells - 1};
     m->cells = cells == JSON_MEMBERS_FEW ? m->few : memset(array_grow(NULL, cells, sizeof *m->cells), 0, cells * sizeof *m->cells);

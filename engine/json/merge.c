@@ -46,6 +46,46 @@ void json_merge(const uint8_t *target, const uint8_t *patch, struct buf *out) /*
     json_put_close(out, opened, count);
 }
 
+/* ---- As edits of the members that the patch names ---- */
+
+enum { SEARCHES_MAX = 8 }; /* for more names it pays to index the target */
+
+static const uint8_t *search(const uint8_t *object, struct slice name)
+{
+    const uint8_t *found = json_member(object, name);
+
+    return found != NULL ? json_end(found) : NULL;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static void merge_by_edits(struct json_edits *e, const uint8_t *document, const uint8_t *target, const uint8_t *patch)
+{
+    struct json_members members;
+    size_t before = e->bytes.size;
+    bool is_indexed;
+
+    if (*target != JSON_OBJECT || *patch != JSON_OBJECT) {
+        json_merge(NULL, patch, &e->bytes);
+        json_edit_replace(e, document, target, json_edits_since(e, before));
+        return;
+    }
+    if ((is_indexed = json_count(patch) > SEARCHES_MAX))
+        json_members_index(&members, target);
+    for (const uint8_t *name = json_first(patch); name < json_end(patch); name = json_end(json_end(name))) {
+        const uint8_t *old = is_indexed ? json_members_find(&members, json_string(name)) : search(target, json_string(name));
+
+        before = e->bytes.size;
+        if (old != NULL && *json_end(name) == JSON_NULL)
+            json_edit_splice(e, document, target, old - json_size(name), json_end(old), (struct json_run){0}, -1);
+        else if (old != NULL)
+            merge_by_edits(e, document, old, json_end(name));
+        else if (member_merge(name, NULL, json_end(name), &e->bytes) > 0)
+            json_edit_splice(e, document, target, json_end(target), json_end(target), json_edits_since(e, before), 1);
+    }
+    if (is_indexed)
+        json_members_free(&members);
+}
+
 /* ---- At the matches of a path ---- */
 
 struct merging {
@@ -54,7 +94,7 @@ struct merging {
     size_t made_bytes;                    /* at all levels together, which bounds the work */
 };
 
-/* Takes the matches inside `within`, and adds to e an edit of that value for each outermost one. */
+/* Takes the matches inside `within`, and adds to e the edits of that value for each outermost one. */
 static enum err merge_matches(struct merging *m, const uint8_t *within, struct json_edits *e) /* NOLINT(misc-no-recursion) */
 {
     struct buf target = {0};
@@ -73,12 +113,12 @@ static enum err merge_matches(struct merging *m, const uint8_t *within, struct j
             buf_append_slice(&target, json_bytes(v));
             (void)buf_reserve(&target, inner.size > target.size ? inner.size - target.size : 0);
             json_edits_apply(&inner, target.data);
-        }
-        if (result == OK) {
-            json_merge(inner.count > 0 ? target.data : v, m->patch, &e->bytes);
+            json_merge(target.data, m->patch, &e->bytes);
             json_edit_replace(e, within, v, json_edits_since(e, before));
-            m->made_bytes += e->bytes.size - before + json_size(m->patch);
+        } else if (result == OK) {
+            merge_by_edits(e, within, v, m->patch);
         }
+        m->made_bytes += e->bytes.size - before + json_size(m->patch);
         if (m->made_bytes > 4 * (size_t)JSON_BYTES_MAX)
             result = err_set(ERR_INVALID, "ERR " JSON_TOO_LARGE);
         json_edits_free(&inner);
@@ -101,5 +141,8 @@ enum err json_edit_merge(struct json_edits *e, const uint8_t *document, struct b
     if (count == 0)
         return OK;
     array_sort(matches->data, count, sizeof(struct json_match), by_value);
-    return merge_matches(&(struct merging){document, patch, json_matches_at(matches, 0), json_matches_at(matches, count), 0}, document, e);
+    TRY(merge_matches(&(struct merging){document, patch, json_matches_at(matches, 0), json_matches_at(matches, count), 0}, document, e));
+    if (e->count == 0)
+        json_edit_touch(e);
+    return OK;
 }

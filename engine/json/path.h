@@ -35,8 +35,13 @@ struct json_match {
     uint32_t depth;  /* how many arrays and objects are around it; 0: it is the root */
 };
 
+/* What the limit of work depends on, beside the path. */
+struct json_path_limit {
+    size_t document_bytes; /* of the whole document, even if an excerpt is searched */
+};
+
 /* Appends a struct json_match to `out` for each value that the path selects. ERR_INVALID: that takes too much work. */
-enum err json_path_find(const struct json_path *p, const uint8_t *document, struct buf *out) WARN_UNUSED;
+enum err json_path_find(const struct json_path *p, const uint8_t *document, struct json_path_limit limit, struct buf *out) WARN_UNUSED;
 
 static inline size_t json_matches_count(const struct buf *matches)
 {

@@ -98,7 +98,10 @@ static bool compare(struct search *s, enum path_kind kind, const uint8_t *a, con
 {
     int order;
 
-    s->work -= 1 + (int64_t)(json_size(a) + json_size(b)) / BYTES_PER_WORK;
+    s->work--;
+    if ((json_is_container(a) || json_is_container(b)) && (kind != PATH_EQUAL || *a != *b))
+        return false;
+    s->work -= (int64_t)(json_size(a) + json_size(b)) / BYTES_PER_WORK;
     if (kind == PATH_EQUAL)
         return json_is_same(a, b);
     if (kind == PATH_MATCHES)
@@ -195,9 +198,10 @@ static void select_range(struct search *s, const struct path_node *n, uint32_t n
     int64_t low = n->step < 0 ? to + 1 : from, high = n->step < 0 ? from + 1 : to;
     struct buf backwards = {0};
 
-    for (int64_t i = 0; i < high && i < count && stride != 0 && !is_over(s, r); i++, element = json_end(element), s->work--) {
+    for (int64_t i = 0; i < high && i < count && stride != 0 && !is_over(s, r); i += json_span(element), element = json_end(element)) {
         struct json_match child;
 
+        s->work -= json_span(element) < high - i ? json_span(element) : high - i;
         if (i < low || (i - from) % stride != 0)
             continue;
         child = child_of(s, at, element);
@@ -260,9 +264,9 @@ static void follow(struct search *s, uint32_t step, const struct json_match *at,
     }
 }
 
-enum err json_path_find(const struct json_path *p, const uint8_t *document, struct buf *out)
+enum err json_path_find(const struct json_path *p, const uint8_t *document, struct json_path_limit limit, struct buf *out)
 {
-    struct search s = {.path = p, .root = document, .work = WORK_BASE + WORK_PER_BYTE * (int64_t)json_size(document)};
+    struct search s = {.path = p, .root = document, .work = WORK_BASE + WORK_PER_BYTE * (int64_t)limit.document_bytes};
 
     follow(&s, p->first, &(struct json_match){0}, &(struct results){.matches = out});
     if (s.match != NULL) {

@@ -3,6 +3,7 @@
  */
 #include "engine/json/print.h"
 
+#include "base/check.h"
 #include "base/num.h"
 
 #include <float.h>
@@ -156,5 +157,7 @@ void json_print(struct json_printer *p, const uint8_t *v) /* NOLINT(misc-no-recu
     case JSON_STRING: print_string(p->out, json_string(v)); break;
     case JSON_ARRAY:
     case JSON_OBJECT: print_container(p, v); break;
+    case JSON_BTREE:
+    case JSON_GAP: check(false);
     }
 }

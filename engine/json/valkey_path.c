@@ -387,11 +387,12 @@ enum err valkey_read_reference(struct valkey_search *s, struct slice path)
     return OK;
 }
 
-enum err valkey_path_select(struct slice path, enum valkey_purpose purpose, const uint8_t *document, struct valkey_selection *out)
+enum err valkey_path_select(struct slice path, enum valkey_purpose purpose, const uint8_t *document, size_t document_bytes,
+                            struct valkey_selection *out)
 {
     struct valkey_search s = {.root = document, .purpose = purpose, .out = out};
 
-    s.work = WORK_BASE + WORK_PER_BYTE * (int64_t)json_size(document);
+    s.work = WORK_BASE + WORK_PER_BYTE * (int64_t)document_bytes;
     return path.size <= PATH_BYTES_MAX ? search(&s, path) : ERR_SYNTAX;
 }
 
@@ -400,6 +401,52 @@ void valkey_selection_free(struct valkey_selection *s)
     buf_free(&s->matches);
     buf_free(&s->lacking);
     buf_free(&s->name);
+}
+
+/* ---- Needs ---- */
+
+/* Reads a step as `step` does, if it is a single name or index. */
+static bool take_definite_step(struct valkey_search *s, const char **text, unsigned depth, struct buf *needs)
+{
+    bool has_bracket;
+    int64_t index = 0;
+
+    if (valkey_take(text, ".."))
+        return false;
+    skip_single_dot(text);
+    has_bracket = valkey_take(text, "[");
+    if (has_bracket && valkey_peek(text) != '"' && **text != '\'') {
+        if (!valkey_take_index(text, &index))
+            return false;
+        json_needs_add(needs, (struct json_need){depth, JSON_NEED_ELEMENTS, index, index});
+    } else {
+        if (valkey_take(text, "*") || valkey_read_name(s, text) != OK)
+            return false;
+        json_needs_add_member(needs, depth, s->name.data);
+    }
+    return !has_bracket || valkey_take(text, "]");
+}
+
+/* Any other step needs all of the value that it applies to, or all of the document if a condition may name the root. */
+void valkey_path_needs(struct slice path, const struct json_use *use, struct buf *needs)
+{
+    struct valkey_search s = {0};
+    struct buf copy = {0};
+    const char *text, *rest;
+    unsigned depth = 0;
+
+    buf_append_slice(&copy, path);
+    buf_append_byte(&copy, '\0');
+    text = (const char *)copy.data;
+    s.end = text + strlen(text);
+    if (!valkey_take(&text, "$"))
+        skip_single_dot(&text);
+    for (rest = text; valkey_peek(&rest) != '\0' && take_definite_step(&s, &text, depth, needs); rest = text)
+        depth++;
+    json_needs_add_use(needs, strchr(rest, '$') != NULL ? 0 : depth, *rest == '\0' ? use : &(struct json_use){.kind = JSON_USE_WHOLE});
+    buf_free(&copy);
+    buf_free(&s.name);
+    buf_free(&s.scratch);
 }
 
 /* NOLINTEND(misc-no-recursion) */

@@ -15,6 +15,7 @@
 
 struct writing {
     const uint8_t *document;
+    size_t document_bytes;
     struct json_edits *edits;
     struct valkey_equivalent *same;
     struct valkey_selection selection;
@@ -342,7 +343,7 @@ static enum err read_words(struct writing *w, const struct operation *op, const 
 
 static enum err change_all(struct writing *w, const struct operation *op, struct slice path)
 {
-    enum err e = valkey_path_select(path, op->purpose, w->document, &w->selection);
+    enum err e = valkey_path_select(path, op->purpose, w->document, w->document_bytes, &w->selection);
 
     if (e == ERR_SYNTAX)
         return err_set(e, "the path is not understood, or takes too much work");
@@ -375,7 +376,7 @@ static void describe(const struct writing *w)
         const uint8_t *child = json_first(v), *name = child;
         size_t index = 0;
 
-        for (; json_end(child) <= w->target; child = json_end(child), index++)
+        for (; json_end(child) <= w->target; index += json_span(child), child = json_end(child))
             name = child;
         if (*v == JSON_OBJECT)
             put_name(path, name);
@@ -389,17 +390,39 @@ static void describe(const struct writing *w)
         json_print(&(struct json_printer){.out = &w->same->value}, w->edits->bytes.data + w->replacement.at);
 }
 
-enum err valkey_write_plan(const struct valkey_request *request, const uint8_t *document, struct json_edits *edits,
+static const struct operation *operation_of(const struct valkey_request *request)
+{
+    for (size_t i = 0; i < sizeof operations / sizeof *operations; i++)
+        if (strcmp(operations[i].command, request->command) == 0)
+            return &operations[i];
+    return NULL;
+}
+
+void valkey_write_needs(const struct valkey_request *request, struct buf *needs)
+{
+    const struct operation *op = operation_of(request);
+    struct json_use use = {.kind = JSON_USE_HEAD, .from = -1};
+
+    if (op == NULL)
+        return;
+    if (op->kinds == STRINGS || op->numbers > 0)
+        use.kind = op->kinds == STRINGS ? JSON_USE_WHOLE : JSON_USE_CUTS;
+    for (size_t i = 0; i < op->numbers && i < request->count; i++)
+        if (!num_parse_i64(request->words[i], i == 0 ? &use.from : &use.to))
+            return; /* the plan refuses the request before it looks at the document */
+    valkey_path_needs(request->path, &use, needs);
+}
+
+enum err valkey_write_plan(const struct valkey_request *request, const uint8_t *document, size_t document_bytes, struct json_edits *edits,
                            struct valkey_equivalent *same)
 {
-    struct writing w = {.document = document, .edits = edits, .same = same, .numbers = {-1}};
-    const struct operation *op = operations;
+    struct writing w = {.document = document, .document_bytes = document_bytes, .edits = edits, .same = same, .numbers = {-1}};
+    const struct operation *op = operation_of(request);
     enum err e;
 
     *same = (struct valkey_equivalent){0};
-    while (strcmp(op->command, request->command) != 0)
-        if (++op == operations + sizeof operations / sizeof *operations)
-            return err_set(ERR_SYNTAX, "valkey-json is not known to have this command");
+    if (op == NULL)
+        return err_set(ERR_SYNTAX, "valkey-json is not known to have this command");
     TRY(read_words(&w, op, request));
     e = change_all(&w, op, request->path);
     if (e == OK && w.changes == 1)

@@ -30,7 +30,10 @@ struct valkey_equivalent {
  *   ERR_SYNTAX      The result in valkey-json cannot be determined.
  *   ERR_INVALID     Cairn cannot hold the result.
  */
-enum err valkey_write_plan(const struct valkey_request *request, const uint8_t *document, struct json_edits *edits,
+enum err valkey_write_plan(const struct valkey_request *request, const uint8_t *document, size_t document_bytes, struct json_edits *edits,
                            struct valkey_equivalent *same) WARN_UNUSED;
+
+/* Adds what the request needs of a paged document (needs.h). It may then be planned on an excerpt. */
+void valkey_write_needs(const struct valkey_request *request, struct buf *needs);
 
 #endif

@@ -3,6 +3,7 @@
  */
 #include "engine/json/value.h"
 
+#include "base/check.h"
 #include "engine/json/members.h"
 
 double json_double(const uint8_t *v)
@@ -21,8 +22,10 @@ const uint8_t *json_element(const uint8_t *array, size_t index)
 
     if (index == json_count(array))
         return json_end(array);
-    while (index-- > 0)
-        at = json_end(at);
+    for (; index > 0; at = json_end(at)) {
+        check(json_span(at) <= index);
+        index -= json_span(at);
+    }
     return at;
 }
 

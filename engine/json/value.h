@@ -1,5 +1,5 @@
 /*
- * value.h - a JSON value as one run of bytes. It is read and changed in place, and it is what the store holds.
+ * value.h - a JSON value as one run of bytes. It is read and changed in place, and the store holds short documents so.
  *
  *   null, false, true   the tag
  *   number              the tag, then 8 bytes
@@ -25,6 +25,8 @@ enum json_kind { /* On disk: never renumber. */
     JSON_STRING,
     JSON_ARRAY,
     JSON_OBJECT,
+    JSON_BTREE, /* only in pages: stands for a long value (btree.h) */
+    JSON_GAP,   /* only in excerpts: stands for json_count elements (excerpt.h) */
 };
 
 enum {
@@ -104,7 +106,21 @@ static inline const uint8_t *json_first(const uint8_t *v)
     return v + JSON_HEAD_BYTES;
 }
 
-/* index <= json_count; at the count it is the array's end. */
+/* How many positions of its array a child takes. */
+static inline uint32_t json_span(const uint8_t *child)
+{
+    return *child == JSON_GAP ? json_count(child) : 1;
+}
+
+/* The nearest index that a non-empty array has. A negative one counts from the end. */
+static inline int64_t json_nearest_index(int64_t index, int64_t count)
+{
+    if (index < 0)
+        return index + count > 0 ? index + count : 0;
+    return index < count ? index : count - 1;
+}
+
+/* index <= json_count; at the count it is the array's end. It must not lie inside a gap. */
 const uint8_t *json_element(const uint8_t *array, size_t index);
 /* The member's name, behind which its value lies; NULL if there is none. */
 const uint8_t *json_member(const uint8_t *object, struct slice name);

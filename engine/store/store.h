@@ -75,8 +75,9 @@ enum {
     STORE_FORMAT_MODULES = 5,   /* JSON documents, and Bloom and cuckoo filters */
     STORE_FORMAT_TRANSFERS = 6, /* values that MOVE has left in their old database, and the effects in the log that refer to them */
     STORE_FORMAT_FIELD_ORDER = 7, /* the order of insertion in the record of a small hash whose fields expire */
-    STORE_FORMAT = 7,           /* the latest that is read */
-    STORE_FORMAT_VALUES = 7,    /* the latest that has changed keys and values, which are all that one node sends to another */
+    STORE_FORMAT_JSON_PAGES = 8,  /* long JSON documents as rows */
+    STORE_FORMAT = 8,           /* the latest that is read */
+    STORE_FORMAT_VALUES = 8,    /* the latest that has changed keys and values, which are all that one node sends to another */
 };
 
 unsigned store_format(const struct store *s);

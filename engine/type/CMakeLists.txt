@@ -60,7 +60,8 @@ room(engine_type
         filter/cuckoo.c
         filter/filter.c
         filter/filter_type.c
-        json_type.c
+        json/json_document.c
+        json/json_type.c
         keyspace.c
         sort.c
         type_table.c

@@ -44,7 +44,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const uint8_t *name;
 
     check(json_parse(SLICE_LITERAL(DOCUMENT), &document) == OK);
-    if (json_path_parse(slice_of(data, size), &path) == OK && json_path_find(&path, document.data, &matches) == OK) {
+    if (json_path_parse(slice_of(data, size), &path) == OK &&
+        json_path_find(&path, document.data, (struct json_path_limit){.document_bytes = document.size}, &matches) == OK) {
         change(&document, &matches, true);
         change(&document, &matches, false);
         if (json_path_cut(&path, &name) == JSON_PATH_ENDS_IN_NAME)

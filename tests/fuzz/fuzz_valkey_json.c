@@ -19,7 +19,7 @@ static void try_request(const struct valkey_request *request)
     struct json_path path = {0};
 
     check(json_parse(SLICE_LITERAL(DOCUMENT), &document) == OK);
-    if (valkey_write_plan(request, document.data, &edits, &same) == OK) {
+    if (valkey_write_plan(request, document.data, document.size, &edits, &same) == OK) {
         check(same.command == NULL || json_path_parse(buf_slice(&same.path), &path) == OK);
         check(json_edits_settle(&edits, document.data) == OK);
         (void)buf_reserve(&document, edits.size);

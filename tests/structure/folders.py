@@ -44,7 +44,7 @@ LAYERS: dict[str, list[str]] = {
 
     "engine/set": ["object", "slot", "cache", "writer", "txn txn/rows", "copy", "maintain"],
 
-    "engine/type": ["common", "string", "list", "hash", "sets", "zset", "stream", "filter"],
+    "engine/type": ["common", "string", "list", "hash", "sets", "zset", "stream", "filter", "json"],
 
     "persistence": [".", "rdb", "encrypted", "s3"],
 

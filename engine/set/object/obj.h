@@ -29,7 +29,7 @@ enum obj_type { /* On disk: never renumber. */
     OBJ_HASH = 4,
     OBJ_STREAM = 6,
     OBJ_HASH_TIMED = 8, /* a hash some of whose fields expire; always BIG. A look-up of a hash finds it too */
-    OBJ_JSON = 9,       /* always PACKED, whatever its size */
+    OBJ_JSON = 9,       /* its rows are pages: json_document.h */
     OBJ_BLOOM = 10,     /* filters are always BIG */
     OBJ_CUCKOO = 11,
     OBJ_ANY = 255,  /* in look-ups only */
@@ -53,6 +53,7 @@ static inline enum obj_rows obj_rows(unsigned type)
 {
     switch (type) {
     case OBJ_STRING: return OBJ_ROWS_CHUNKS;
+    case OBJ_JSON:
     case OBJ_BLOOM:
     case OBJ_CUCKOO:
     case OBJ_LIST: return OBJ_ROWS_INDEXED;

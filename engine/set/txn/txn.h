@@ -105,6 +105,7 @@ bool txn_is_replay(const struct txn *t);
 /* Before the first object of a type that a later format of the store brought. ERR_COLD as look-ups say it. */
 enum err txn_format(struct txn *t, enum obj_type type) WARN_UNUSED;
 enum err txn_format_counted(struct txn *t) WARN_UNUSED; /* the same for a layout that format 5 brought */
+enum err txn_format_json_pages(struct txn *t) WARN_UNUSED;
 
 /* PACKED (or PLAIN) to BIG: the object gets an id and no elements; first take out what the value held. */
 enum err txn_make_big(struct txn *t, struct obj *o) WARN_UNUSED;
@@ -123,7 +124,7 @@ void txn_element_delete(struct txn *t, struct obj *o, struct slice name);
 /* The rows of o have grown or shrunk by bytes that its weight leaves out. They count towards the next compaction. */
 void txn_note_unweighed(struct txn *t, struct obj *o, int64_t growth);
 
-/* Indexed elements (lists, chunks of strings and filters). Those of a string are never deleted, or walked in reverse. */
+/* Indexed elements (lists, chunks of strings and filters, JSON pages). Those of a string are never deleted, or walked in reverse. */
 enum err txn_index_get(struct txn *t, struct obj *o, uint64_t index, struct slice *value) WARN_UNUSED;
 void txn_index_put(struct txn *t, struct obj *o, uint64_t index, struct slice value);
 void txn_index_delete(struct txn *t, struct obj *o, uint64_t index);

@@ -62,6 +62,7 @@ void value_walk_end(struct value_walk *w)
     w->open = false;
     sequence_free(w->sorted);
     w->sorted = NULL;
+    buf_free(&w->whole);
 }
 
 /* ---- Rows ---- */

@@ -51,6 +51,7 @@ struct value_walk {
     size_t at;
     uint64_t rows, position, chunk_at;
     uint64_t own[16]; /* bytes that a part may borrow */
+    struct buf whole; /* the same for a part that is put together from rows; value_walk_end frees it */
 
     /* Private */
     struct txn *txn;

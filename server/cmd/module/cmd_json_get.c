@@ -114,7 +114,7 @@ static enum err get(struct json_call *j) /* JSON.GET key [INDENT text] [NEWLINE 
     g.count = 0;
     TRY(get_options(j->c, &g));
     TRY(json_call_read(j, j->c->argv[1]));
-    if (j->o == NULL)
+    if (j->document.o == NULL)
         return reply_null(j->c);
     if (g.format != JSON_FORMAT_STRING)
         return reply_expanded(j, &g);
@@ -140,7 +140,7 @@ static enum err mget(struct json_call *j) /* JSON.MGET key [key ...] path */
             return e;
         buf_clear(p.out);
         TRY(json_call_find(j, c->argv[c->argc - 1]));
-        TRY(j->o != NULL && print_matches(j, &p, j->path.legacy) == OK ? json_reply_printed(c, &p) : reply_null(c));
+        TRY(j->document.o != NULL && print_matches(j, &p, j->path.legacy) == OK ? json_reply_printed(c, &p) : reply_null(c));
         txn_release_loaded(c->txn);
     }
     return OK;
@@ -169,7 +169,7 @@ static enum err answer_all(struct json_call *j, const struct question *q)
 {
     size_t mark = reply_mark(j->c);
 
-    if (j->o == NULL)
+    if (j->document.o == NULL)
         return error_or_null(j->c, j->path.legacy ? q->legacy_no_key : q->no_key);
     if (j->path.legacy && json_call_count(j) == 0)
         return error_or_null(j->c, q->legacy_no_match);
@@ -206,6 +206,7 @@ static enum err answer_type(struct json_call *j, const uint8_t *v, const void *c
 
 static enum err type(struct json_call *j) /* JSON.TYPE key [path] */
 {
+    j->use.kind = JSON_USE_HEAD;
     if (reply_protocol(j->c) == 3 && j->c->argc <= 3)
         (void)reply_array(j->c, 1);
     return ask(j, &(struct question){.kinds = ANY_KIND, .answer = answer_type});
@@ -214,22 +215,25 @@ static enum err type(struct json_call *j) /* JSON.TYPE key [path] */
 static enum err answer_length(struct json_call *j, const uint8_t *v, const void *context)
 {
     (void)context;
-    return reply_int(j->c, json_is_container(v) ? json_count(v) : (int64_t)json_string(v).size);
+    return reply_int(j->c, (int64_t)json_document_length(&j->document, v));
 }
 
 static enum err str_len(struct json_call *j) /* JSON.STRLEN key [path] */
 {
+    j->use.kind = JSON_USE_HEAD;
     return ask(j, &(struct question){1u << JSON_STRING, answer_length, NULL, JSON_NO_KEY, NULL, JSON_NO_PATH, EXPECTED "string"});
 }
 
 static enum err arr_len(struct json_call *j) /* JSON.ARRLEN key [path] */
 {
+    j->use.kind = JSON_USE_HEAD;
     return ask(j, &(struct question){1u << JSON_ARRAY, answer_length, NULL, JSON_NO_KEY, NULL, JSON_NO_PATH,
                                      JSON_NO_PATH " or not an array"});
 }
 
 static enum err obj_len(struct json_call *j) /* JSON.OBJLEN key [path] */
 {
+    j->use.kind = JSON_USE_HEAD;
     return ask(j, &(struct question){1u << JSON_OBJECT, answer_length, NULL, JSON_NO_PATH " or not an object", NULL, NULL,
                                      EXPECTED "object"});
 }
@@ -245,6 +249,7 @@ static enum err answer_keys(struct json_call *j, const uint8_t *v, const void *c
 
 static enum err obj_keys(struct json_call *j) /* JSON.OBJKEYS key [path] */
 {
+    j->use.kind = JSON_USE_CHILDREN;
     return ask(j, &(struct question){1u << JSON_OBJECT, answer_keys, NULL, JSON_NO_KEY, NULL, NULL, JSON_NO_PATH " or not an object"});
 }
 
@@ -304,16 +309,17 @@ static enum err arr_index(struct json_call *j) /* JSON.ARRINDEX key path value [
 static enum err answer_memory(struct json_call *j, const uint8_t *v, const void *context)
 {
     (void)context;
-    return reply_int(j->c, (int64_t)json_size(v));
+    return reply_int(j->c, (int64_t)json_document_size(&j->document, v));
 }
 
 static enum err debug_memory(struct json_call *j) /* JSON.DEBUG MEMORY key [path] */
 {
     if (j->c->argc > 4)
         return reply_arity(j->c);
+    j->use.kind = JSON_USE_HEAD;
     TRY(json_call_read(j, j->c->argv[2]));
     TRY(json_call_find(j, json_call_path_word(j, 3)));
-    if (j->o == NULL)
+    if (j->document.o == NULL)
         return j->path.legacy ? reply_int(j->c, 0) : reply_array(j->c, 0);
     return answer_all(j, &(struct question){.kinds = ANY_KIND, .answer = answer_memory, .legacy_no_match = JSON_NO_PATH});
 }

@@ -35,7 +35,7 @@ static enum err plan_member(struct json_call *j, const struct putting *p, unsign
         return OK;
     if (end == JSON_PATH_ENDS_IN_INDEX)
         return err_set(ERR_INVALID, "ERR array index out of range");
-    TRY(json_path_find(&j->path, document, &j->matches));
+    TRY(json_call_match(j));
     if (json_call_count(j) == 0 || *(object = json_call_value(j, 0)) != JSON_OBJECT)
         return OK;
     TRY(json_call_check_depth(json_matches_at(&j->matches, 0)->depth + 1, depth));
@@ -69,18 +69,21 @@ static enum err put_plan(struct json_call *j, struct putting *p)
 
     TRY(json_call_write(j, p->key));
     TRY(json_call_parse(j, p->text, &p->value));
+    j->use = (struct json_use){.kind = p->merges ? JSON_USE_MERGE : JSON_USE_HEAD, .patch = run_bytes(j, p->value)};
     TRY(json_call_find(j, p->path));
-    p->creates = j->o == NULL && p->condition != IF_PRESENT;
+    p->creates = j->document.o == NULL && p->condition != IF_PRESENT;
+    if (p->creates && !j->path.is_root)
+        return err_set(ERR_INVALID, "ERR new objects must be created at the root");
     if (p->creates)
-        return j->path.is_root ? txn_format(j->c->txn, OBJ_JSON) : err_set(ERR_INVALID, "ERR new objects must be created at the root");
-    if (j->o == NULL || (j->path.is_root && p->condition == IF_ABSENT))
+        return json_document_format(j->c->txn, p->value.size);
+    if (j->document.o == NULL || (j->path.is_root && p->condition == IF_ABSENT))
         return OK;
     depth = j->path.is_root ? 0 : json_depth(run_bytes(j, p->value));
     if (p->condition != IF_ABSENT && json_call_count(j) > 0)
         TRY(plan_matches(j, p, depth));
     else if (p->condition != IF_PRESENT)
         TRY(plan_member(j, p, depth));
-    return json_edits_settle(&j->edits, json_call_document(j));
+    return json_document_prepare(&j->document, &j->edits);
 }
 
 static enum err put_apply(struct json_call *j, const struct putting *p, const char *event, bool *done)
@@ -145,13 +148,12 @@ static int compare_by_key_and_position(const void *a, const void *b)
 static enum err mset_plan(struct json_call *j, struct mset_change *change)
 {
     struct putting p = {.key = change->words[0], .path = change->words[1], .text = change->words[2]};
-    size_t counted, planned;
+    size_t planned;
 
     change->growth = 0;
     TRY(put_plan(j, &p));
-    counted = p.text.size + (j->o != NULL ? json_bytes(json_call_document(j)).size : 0);
-    planned = p.creates ? p.value.size : j->edits.size;
-    change->growth = planned > counted ? planned - counted : 0;
+    planned = p.creates ? p.value.size : json_document_growth(&j->document, &j->edits);
+    change->growth = planned > p.text.size ? planned - p.text.size : 0;
     return OK;
 }
 
@@ -163,16 +165,16 @@ static enum err mset_rehearse(struct json_call *j, struct mset_change *changes, 
 {
     for (size_t i = 0; i < count; i++) {
         bool has_next = i + 1 < count && slice_equal(changes[i].words[0], changes[i + 1].words[0]);
-        enum err e = has_next || j->draft.size > 0 ? mset_plan(j, &changes[i]) : OK;
+        enum err e = has_next || j->document.has_draft ? mset_plan(j, &changes[i]) : OK;
 
         if (e != OK && (e != ERR_INVALID || !txn_is_replay(j->c->txn)))
             return e;
         *growth += changes[i].growth;
         if (!has_next) {
-            buf_free(&j->draft);
+            json_document_fini(&j->document);
         } else if (e == OK) {
             TRY(oversize_check_growth(j->c, *growth));
-            json_call_apply_to_draft(j);
+            json_document_apply_to_draft(&j->document, &j->edits);
         }
     }
     return OK;
@@ -194,7 +196,7 @@ static enum err mset_check(struct json_call *j)
         e = mset_rehearse(j, changes, count, &growth);
     }
     array_free(changes);
-    buf_free(&j->draft);
+    json_document_fini(&j->document);
     TRY(e);
     TRY(oversize_check_growth(j->c, growth));
     return txn_permit(j->c->txn, growth);
@@ -217,7 +219,7 @@ static enum err mset(struct json_call *j) /* JSON.MSET key path value [key path 
         if (e != ERR_INVALID)
             TRY(e == OK ? put_apply(j, &p, "json.mset", &done) : e);
         if (done)
-            TXN_EFFECT(c->txn, j->o, SLICE_LITERAL("JSON.SET"), p.key, p.path, p.text);
+            TXN_EFFECT(c->txn, j->document.o, SLICE_LITERAL("JSON.SET"), p.key, p.path, p.text);
         all &= done;
     }
     return all ? reply_ok(c) : reply_null(c);
@@ -235,8 +237,9 @@ static enum err del(struct json_call *j) /* JSON.DEL key [path] */
     if (c->argc > 3)
         return reply_arity(c);
     TRY(json_call_write(j, c->argv[1]));
-    if (j->o == NULL)
+    if (j->document.o == NULL)
         return reply_int(c, 0);
+    j->use.kind = JSON_USE_HEAD;
     TRY(json_call_find(j, json_call_path_word(j, 2)));
     document = json_call_document(j);
     for (size_t i = 0; i < json_call_count(j) && !j->path.is_root; i++) {
@@ -245,15 +248,12 @@ static enum err del(struct json_call *j) /* JSON.DEL key [path] */
         json_edit_splice(&j->edits, document, document + m->parent, document + m->start, json_end(document + m->value),
                          (struct json_run){0}, -1);
     }
-    TRY(json_edits_settle(&j->edits, document));
+    TRY(json_document_prepare(&j->document, &j->edits));
     is_emptied = j->edits.count > 0 && j->edits.size == JSON_HEAD_BYTES;
-    if (j->path.is_root || (is_emptied && j->dialect != JSON_DIALECT_REDIS_STACK)) {
+    if (j->path.is_root || (is_emptied && j->dialect != JSON_DIALECT_REDIS_STACK))
         json_call_delete(j, c->argv[1]);
-    } else {
-        TRY(json_call_apply(j, "json.del"));
-        if (is_emptied)
-            json_call_log_document(j);
-    }
+    else
+        TRY(is_emptied ? json_call_apply_and_log(j, "json.del") : json_call_apply(j, "json.del"));
     return reply_int(c, j->path.is_root ? 1 : (int64_t)j->edits.count);
 }
 
@@ -265,8 +265,9 @@ static enum err clear(struct json_call *j) /* JSON.CLEAR key [path] */
     if (j->c->argc > 3)
         return reply_arity(j->c);
     TRY(json_call_write(j, j->c->argv[1]));
-    if (j->o == NULL)
+    if (j->document.o == NULL)
         return err_set(ERR_INVALID, JSON_NO_KEY);
+    j->use.kind = JSON_USE_CHILDREN;
     TRY(json_call_find(j, json_call_path_word(j, 2)));
     document = json_call_document(j);
     json_put_integer(&j->edits.bytes, 0);
@@ -278,6 +279,7 @@ static enum err clear(struct json_call *j) /* JSON.CLEAR key [path] */
         else if (json_is_number(v) && json_double(v) != 0)
             json_edit_replace(&j->edits, document, v, zero);
     }
+    TRY(json_document_prepare(&j->document, &j->edits));
     TRY(json_call_apply(j, "json.clear"));
     return reply_int(j->c, (int64_t)j->edits.count);
 }

@@ -23,11 +23,12 @@ struct update {
     enum json_format format;
 };
 
-/* The key must exist. */
+/* The key must exist. Most commands here need only the head of each match. */
 static enum err open_document(struct json_call *j)
 {
+    j->use.kind = JSON_USE_HEAD;
     TRY(json_call_write(j, j->c->argv[1]));
-    return j->o != NULL ? OK : err_set(ERR_INVALID, JSON_NO_KEY);
+    return j->document.o != NULL ? OK : err_set(ERR_INVALID, JSON_NO_KEY);
 }
 
 static bool suits(const struct update *u, const uint8_t *v)
@@ -58,6 +59,7 @@ static enum err update_all(struct json_call *j, const struct update *u, struct s
         }
         TRY(json_reply_check(j->c, mark));
     }
+    TRY(json_document_prepare(&j->document, &j->edits));
     return json_call_apply(j, u->event);
 }
 
@@ -115,15 +117,8 @@ static enum err arr_insert(struct json_call *j) /* JSON.ARRINSERT key path index
     TRY(arg_i64(j->c, 3, &u.from));
     TRY(open_document(j));
     TRY(values_parse(j, 4, &u));
+    j->use = (struct json_use){.kind = JSON_USE_CUTS, .from = u.from, .to = u.from};
     return update_all(j, &u, j->c->argv[2]);
-}
-
-/* The nearest index that a non-empty array has. */
-static int64_t nearest_index(int64_t index, int64_t count)
-{
-    if (index < 0)
-        return index + count > 0 ? index + count : 0;
-    return index < count ? index : count - 1;
 }
 
 static enum err pop_one(struct json_call *j, const struct update *u, const uint8_t *v, bool replies)
@@ -134,7 +129,7 @@ static enum err pop_one(struct json_call *j, const struct update *u, const uint8
         return err_set(ERR_INVALID, "Legacy paths are supported only with FORMAT STRINGS");
     if (json_count(v) == 0)
         return replies ? reply_null(j->c) : OK;
-    element = json_element(v, (size_t)nearest_index(u->from, json_count(v)));
+    element = json_element(v, (size_t)json_nearest_index(u->from, json_count(v)));
     json_edit_splice(&j->edits, json_call_document(j), v, element, json_end(element), (struct json_run){0}, -1);
     return replies ? json_reply_value(j->c, element, u->format, NULL) : OK;
 }
@@ -155,17 +150,18 @@ static enum err arr_pop(struct json_call *j) /* JSON.ARRPOP key [FORMAT format] 
     if (c->argc == path + 2)
         TRY(arg_i64(c, path + 1, &u.from));
     TRY(open_document(j));
+    j->use = (struct json_use){.kind = JSON_USE_ELEMENT, .from = u.from};
     TRY(update_all(j, &u, json_call_path_word(j, path)));
     if (path == 4 && j->edits.count > 0) /* the log is read in RESP2, which has no FORMAT */
-        TXN_EFFECT(c->txn, j->o, SLICE_LITERAL("JSON.ARRPOP"), c->argv[1], json_call_path_word(j, 4),
+        TXN_EFFECT(c->txn, j->document.o, SLICE_LITERAL("JSON.ARRPOP"), c->argv[1], json_call_path_word(j, 4),
                    c->argc > 5 ? c->argv[5] : SLICE_LITERAL("-1"));
     return OK;
 }
 
 static enum err trim_one(struct json_call *j, const struct update *u, const uint8_t *v, bool replies)
 {
-    int64_t count = json_count(v), first = u->from >= count ? count : nearest_index(u->from, count);
-    int64_t end = count == 0 ? 0 : nearest_index(u->to, count) + 1;
+    int64_t count = json_count(v), first = u->from >= count ? count : json_nearest_index(u->from, count);
+    int64_t end = count == 0 ? 0 : json_nearest_index(u->to, count) + 1;
 
     if (first >= end)
         first = end = 0;
@@ -181,6 +177,7 @@ static enum err arr_trim(struct json_call *j) /* JSON.ARRTRIM key path start sto
     TRY(arg_i64(j->c, 3, &u.from));
     TRY(arg_i64(j->c, 4, &u.to));
     TRY(open_document(j));
+    j->use = (struct json_use){.kind = JSON_USE_CUTS, .from = u.from, .to = u.to};
     return update_all(j, &u, j->c->argv[2]);
 }
 
@@ -198,8 +195,8 @@ static enum err str_append_one(struct json_call *j, const struct update *u, cons
     (void)buf_reserve(bytes, size);
     buf_append_slice(bytes, json_string(v));
     buf_append_slice(bytes, json_string(bytes->data + u->values.at));
-    json_edit_replace(&j->edits, json_call_document(j), v, json_edits_since(&j->edits, before));
-    return replies ? reply_int(j->c, (int64_t)size) : OK;
+    json_edit_extend(&j->edits, json_call_document(j), v, json_edits_since(&j->edits, before));
+    return replies ? reply_int(j->c, (int64_t)(size - json_string(v).size + json_document_length(&j->document, v))) : OK;
 }
 
 static enum err str_append(struct json_call *j) /* JSON.STRAPPEND key [path] value */
@@ -330,6 +327,7 @@ static enum err calculate(struct json_call *j, enum operation operation, const c
     }
     json_put_close(bytes, results, json_call_count(j));
     TRY(reply_numbers(j, bytes->data + results, bytes->data + last));
+    TRY(json_document_prepare(&j->document, &j->edits));
     return json_call_apply(j, event);
 }
 

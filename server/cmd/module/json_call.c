@@ -13,17 +13,19 @@ static void forget(struct json_call *j)
     json_path_free(&j->path);
     buf_free(&j->matches);
     json_edits_free(&j->edits);
-    j->o = NULL;
+    j->document.o = NULL;
 }
 
 enum err json_call_run(struct call *c, enum err (*command)(struct json_call *j))
 {
-    struct json_call j = {.c = c, .dialect = c->session->dialect != NULL ? c->session->dialect->json : JSON_DIALECT_REDIS};
+    struct json_call j = {.c = c, .document.txn = c->txn,
+                          .dialect = c->session->dialect != NULL ? c->session->dialect->json : JSON_DIALECT_REDIS};
     size_t mark = reply_mark(c);
     enum err e = j.dialect == JSON_DIALECT_VALKEY && (c->command->flags & FACT_WRITE) != 0 ? json_valkey_write(&j) : command(&j);
 
     c->session->dialect_notes |= DIALECT_USED_JSON;
     forget(&j);
+    json_document_fini(&j.document);
     if (e != OK && e != ERR_REPLIED)
         (void)reply_take_back(c, mark, e);
     return e == ERR_INVALID ? reply_error(c, "%s", err_text()) : e;
@@ -32,21 +34,39 @@ enum err json_call_run(struct call *c, enum err (*command)(struct json_call *j))
 static enum err found(const struct json_call *j, enum err e)
 {
     if (e == OK)
-        return work_check(j->c->txn, WORK_BYTE, j->o->value_size); /* most paths visit a small part */
+        return work_check(j->c->txn, WORK_BYTE, j->document.o->value_size); /* most paths visit a small part */
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
 enum err json_call_read(struct json_call *j, struct slice key)
 {
     forget(j);
-    return found(j, txn_read(j->c->txn, key, OBJ_JSON, &j->o));
+    return found(j, txn_read(j->c->txn, key, OBJ_JSON, &j->document.o));
 }
 
 enum err json_call_write(struct json_call *j, struct slice key)
 {
     forget(j);
-    TRY(found(j, txn_write(j->c->txn, key, OBJ_JSON, &j->o)));
-    return j->o != NULL ? txn_permit(j->c->txn, j->o->value_size) : OK; /* any change makes the whole document dirty */
+    TRY(found(j, txn_write(j->c->txn, key, OBJ_JSON, &j->document.o)));
+    return j->document.o != NULL ? txn_permit(j->c->txn, j->document.o->value_size) : OK; /* any change makes the whole record dirty */
+}
+
+static enum err read_excerpt(struct json_call *j)
+{
+    struct buf needs = {0};
+    enum err e;
+
+    json_needs_add_path(&needs, &j->path, &j->use);
+    e = json_document_read(&j->document, &needs);
+    buf_free(&needs);
+    return e;
+}
+
+enum err json_call_match(struct json_call *j)
+{
+    const uint8_t *root = json_call_document(j);
+
+    return json_path_find(&j->path, root, (struct json_path_limit){json_document_size(&j->document, root)}, &j->matches);
 }
 
 enum err json_call_find(struct json_call *j, struct slice path)
@@ -54,7 +74,11 @@ enum err json_call_find(struct json_call *j, struct slice path)
     json_path_free(&j->path);
     buf_clear(&j->matches);
     TRY(json_path_parse(path, &j->path));
-    return j->o != NULL ? json_path_find(&j->path, json_call_document(j), &j->matches) : OK;
+    if (j->document.o == NULL)
+        return OK;
+    if (json_document_is_paged(&j->document))
+        TRY(read_excerpt(j));
+    return json_call_match(j);
 }
 
 struct slice json_call_path_word(const struct json_call *j, size_t word)
@@ -79,56 +103,41 @@ enum err json_call_check_depth(unsigned around, unsigned depth)
 
 enum err json_call_apply(struct json_call *j, const char *event)
 {
-    struct obj *o = j->o;
-
     if (j->edits.count == 0)
         return OK;
-    TRY(json_edits_settle(&j->edits, json_call_document(j)));
-    TRY(txn_permit(j->c->txn, j->edits.size));
-    json_edits_apply(&j->edits, obj_value_reserve(o, j->edits.size > o->value_size ? j->edits.size : o->value_size));
-    o->value_size = (uint32_t)j->edits.size;
-    txn_changed(j->c->txn, o);
-    txn_event(j->c->txn, obj_key(o), EVENT_MODULE, event);
+    TRY(json_document_apply(&j->document, &j->edits));
+    txn_event(j->c->txn, obj_key(j->document.o), EVENT_MODULE, event);
     return OK;
 }
 
 enum err json_call_create(struct json_call *j, struct slice key, struct json_run value, const char *event)
 {
     TRY(txn_permit(j->c->txn, value.size));
-    txn_size_hint(j->c->txn, value.size);
-    j->o = txn_create(j->c->txn, key, OBJ_JSON);
-    obj_value_set(j->o, slice_of(j->edits.bytes.data + value.at, value.size));
-    obj_count_set(j->o, 1);
-    txn_changed(j->c->txn, j->o);
+    txn_size_hint(j->c->txn, value.size <= JSON_PACKED_BYTES_MAX ? value.size : 0);
+    j->document.o = txn_create(j->c->txn, key, OBJ_JSON);
+    json_document_fill(j->c->txn, j->document.o, j->edits.bytes.data + value.at);
     txn_event(j->c->txn, key, EVENT_MODULE, event);
     return OK;
 }
 
 void json_call_delete(struct json_call *j, struct slice key)
 {
-    txn_delete(j->c->txn, j->o);
+    txn_delete(j->c->txn, j->document.o);
     txn_event_moved(j->c->txn, txn_db(j->c->txn), key, EVENT_MODULE, "json.del");
 }
 
-void json_call_log_document(struct json_call *j)
+enum err json_call_apply_and_log(struct json_call *j, const char *event)
 {
-    struct buf text = {0};
+    struct buf value = {0}, text = {0};
+    enum err e = json_document_preview(&j->document, &j->edits, &value);
 
-    json_print(&(struct json_printer){.out = &text}, obj_bytes(j->o));
-    TXN_EFFECT(j->c->txn, j->o, SLICE_LITERAL("JSON.SET"), obj_key(j->o), SLICE_LITERAL("$"), buf_slice(&text));
+    if (e == OK && (e = json_call_apply(j, event)) == OK) {
+        json_print(&(struct json_printer){.out = &text}, value.data);
+        TXN_EFFECT(j->c->txn, j->document.o, SLICE_LITERAL("JSON.SET"), obj_key(j->document.o), SLICE_LITERAL("$"), buf_slice(&text));
+    }
+    buf_free(&value);
     buf_free(&text);
-}
-
-void json_call_apply_to_draft(struct json_call *j)
-{
-    if (j->edits.count == 0)
-        return;
-    if (j->draft.size == 0)
-        buf_append_slice(&j->draft, obj_value(j->o));
-    if (j->edits.size > j->draft.size)
-        (void)buf_reserve(&j->draft, j->edits.size - j->draft.size);
-    json_edits_apply(&j->edits, j->draft.data);
-    j->draft.size = j->edits.size;
+    return e;
 }
 
 /* ---- Replies ---- */

@@ -4,8 +4,8 @@
 #ifndef CAIRN_SERVER_CMD_MODULE_JSON_CALL_H
 #define CAIRN_SERVER_CMD_MODULE_JSON_CALL_H
 
-#include "engine/json/edit.h"
 #include "engine/json/print.h"
+#include "engine/type/json/json_document.h"
 #include "server/cmd/common/args.h"
 #include "server/run/dialect.h"
 
@@ -15,11 +15,11 @@
 struct json_call {
     struct call *c;
     enum json_dialect dialect;
-    struct obj *o; /* NULL: there is no such key */
+    struct json_document document; /* its object is NULL if there is no such key */
+    struct json_use use;           /* set before json_call_find, if the command needs less than the whole of each match */
     struct json_path path;
     struct buf matches;
     struct json_edits edits;
-    struct buf draft; /* if it is not empty, it stands in for the document of `o`, so that changes can be tried out */
 };
 
 /*
@@ -42,6 +42,9 @@ enum err json_call_write(struct json_call *j, struct slice key) WARN_UNUSED;
 /* Parses a path, and finds its matches if there is a document. */
 enum err json_call_find(struct json_call *j, struct slice path) WARN_UNUSED;
 
+/* Finds the matches again, after json_path_cut. */
+enum err json_call_match(struct json_call *j) WARN_UNUSED;
+
 /* The word with that number, or the legacy path of the root if the command is shorter. */
 struct slice json_call_path_word(const struct json_call *j, size_t word);
 
@@ -51,25 +54,22 @@ enum err json_call_parse(struct json_call *j, struct slice text, struct json_run
 /* Whether values may be put inside so many arrays and objects. depth: that of the deepest of them. */
 enum err json_call_check_depth(unsigned around, unsigned depth) WARN_UNUSED;
 
-/* Applies the changes, if there are any, and reports them as a keyspace event. */
+/* Applies the changes after json_document_prepare, if there are any, and reports them as a keyspace event. */
 enum err json_call_apply(struct json_call *j, const char *event) WARN_UNUSED;
 
-/* Creates the key with a value from j->edits.bytes, after txn_format. */
+/* Creates the key with a value from j->edits.bytes, after json_document_format. */
 enum err json_call_create(struct json_call *j, struct slice key, struct json_run value, const char *event) WARN_UNUSED;
 void json_call_delete(struct json_call *j, struct slice key);
 
-/* Logs the whole document instead of the command. */
-void json_call_log_document(struct json_call *j);
+/* As json_call_apply, but logs the whole new document instead of the command. */
+enum err json_call_apply_and_log(struct json_call *j, const char *event) WARN_UNUSED;
 
 /* Runs any write command as valkey-json does, and replies OK (json_valkey.c). */
 enum err json_valkey_write(struct json_call *j) WARN_UNUSED;
 
-/* Applies the settled changes to j->draft instead of the key. The caller frees the draft before it turns to another key. */
-void json_call_apply_to_draft(struct json_call *j);
-
 static inline const uint8_t *json_call_document(const struct json_call *j)
 {
-    return j->draft.size > 0 ? j->draft.data : obj_bytes(j->o);
+    return json_document_value(&j->document);
 }
 
 static inline size_t json_call_count(const struct json_call *j)

@@ -24,7 +24,7 @@ static void log_equivalent(struct json_call *j, const struct valkey_equivalent *
     size_t count = 0;
 
     words[count++] = slice_str(same->command);
-    words[count++] = obj_key(j->o);
+    words[count++] = obj_key(j->document.o);
     words[count++] = buf_slice(&same->path);
     for (size_t i = 0; i < same->number_count; i++)
         words[count++] = slice_of(numbers[i], num_format_i64(numbers[i], same->numbers[i]));
@@ -32,25 +32,35 @@ static void log_equivalent(struct json_call *j, const struct valkey_equivalent *
         words[count++] = buf_slice(&same->value);
     for (size_t i = 0; i < same->value_count; i++)
         words[count++] = same->values[i];
-    txn_effect(j->c->txn, j->o, words, count);
+    txn_effect(j->c->txn, j->document.o, words, count);
     array_free(words);
+}
+
+static enum err read_excerpt(struct json_call *j, const struct valkey_request *request)
+{
+    struct buf needs = {0};
+    enum err e;
+
+    valkey_write_needs(request, &needs);
+    e = json_document_read(&j->document, &needs);
+    buf_free(&needs);
+    return e;
 }
 
 static enum err change_document(struct json_call *j, const struct valkey_request *request, const char *event)
 {
     struct valkey_equivalent same;
-    enum err e = valkey_write_plan(request, json_call_document(j), &j->edits, &same);
+    const uint8_t *root = json_call_document(j);
+    enum err e = valkey_write_plan(request, root, json_document_size(&j->document, root), &j->edits, &same);
 
     if (e == OK)
-        e = json_edits_settle(&j->edits, json_call_document(j));
+        e = json_document_prepare(&j->document, &j->edits);
     if (e == OK)
         e = txn_frame_check(j->c->txn, same.command != NULL ? same.path.size + same.value.size : TEXT_PER_BYTE_MAX * j->edits.size);
-    if (e == OK)
-        e = json_call_apply(j, event);
+    if (e == OK && j->edits.count > 0)
+        e = same.command != NULL ? json_call_apply(j, event) : json_call_apply_and_log(j, event);
     if (e == OK && j->edits.count > 0 && same.command != NULL)
         log_equivalent(j, &same);
-    else if (e == OK && j->edits.count > 0)
-        json_call_log_document(j);
     buf_free(&same.path);
     buf_free(&same.value);
     return e;
@@ -63,17 +73,18 @@ static enum err set_root(struct json_call *j, struct slice key, struct slice tex
     struct json_run value = {0};
 
     TRY(json_call_parse(j, text, &value));
-    if (j->o == NULL) {
-        TRY(txn_format(t, OBJ_JSON));
+    if (j->document.o == NULL) {
+        TRY(json_document_format(t, value.size));
         TRY(json_call_create(j, key, value, event));
     } else {
         json_edit_replace(&j->edits, json_call_document(j), json_call_document(j), value);
+        TRY(json_document_prepare(&j->document, &j->edits));
         TRY(json_call_apply(j, event));
     }
-    TXN_EFFECT(t, j->o, SLICE_LITERAL("JSON.SET"), key, SLICE_LITERAL("$"), text);
-    if (j->o->expire_ms != 0) {
-        txn_expire(t, j->o, 0);
-        TXN_EFFECT(t, j->o, SLICE_LITERAL("PERSIST"), key);
+    TXN_EFFECT(t, j->document.o, SLICE_LITERAL("JSON.SET"), key, SLICE_LITERAL("$"), text);
+    if (j->document.o->expire_ms != 0) {
+        txn_expire(t, j->document.o, 0);
+        TXN_EFFECT(t, j->document.o, SLICE_LITERAL("PERSIST"), key);
     }
     return OK;
 }
@@ -84,9 +95,11 @@ static enum err write_key(struct json_call *j, struct slice key, const struct va
     bool is_root = slice_is(path, "$") || slice_is(path, ".");
 
     TRY(json_call_write(j, key));
+    if (j->document.o != NULL && json_document_is_paged(&j->document))
+        TRY(read_excerpt(j, request));
     if (is_root && strcmp(request->command, "json.set") == 0)
         return set_root(j, key, request->words[0], event);
-    if (j->o == NULL)
+    if (j->document.o == NULL)
         return err_set(ERR_INVALID, JSON_NO_KEY);
     if (!is_root || strcmp(request->command, "json.del") != 0)
         return change_document(j, request, event);

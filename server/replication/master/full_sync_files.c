@@ -275,7 +275,10 @@ static void job_run(void *context)
 
 bool ship_takes(const struct repl *r, const struct replica *p)
 {
-    unsigned format_max = p->capa_format_7 ? STORE_FORMAT_FIELD_ORDER : p->capa_format ? STORE_FORMAT_COUNTED : STORE_FORMAT_TIMED;
+    unsigned format_max = p->capa_format_8   ? STORE_FORMAT_JSON_PAGES
+                          : p->capa_format_7 ? STORE_FORMAT_FIELD_ORDER
+                          : p->capa_format   ? STORE_FORMAT_COUNTED
+                                             : STORE_FORMAT_TIMED;
     bool readable = store_format_of_values(node_store(r->node)) <= format_max;
 
     return p->capa_files && readable && !p->no_files && !p->rdb_only && !p->no_keys &&

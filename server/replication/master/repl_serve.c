@@ -141,6 +141,7 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
         p->capa_files |= slice_is(value, COPY_CAPA);
         p->capa_format |= slice_is(value, COPY_FORMAT_CAPA);
         p->capa_format_7 |= slice_is(value, COPY_FORMAT_7_CAPA);
+        p->capa_format_8 |= slice_is(value, COPY_FORMAT_8_CAPA);
         p->capa_libraries |= slice_is(value, COPY_LIBRARIES_CAPA);
     } else if (slice_is(name, COPY_PLACE)) {
         return copy_place_parse(value, &p->place) == OK ? OK : ERR_SYNTAX;

@@ -103,7 +103,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
         return repl_wire_ask(w, request, &line);
     }
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa", COPY_FORMAT_7_CAPA,
-              "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END); /* Redis ignores ours */
+              "capa", COPY_FORMAT_8_CAPA, "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END); /* Redis ignores ours */
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->replica->receive, &place))
         return OK;

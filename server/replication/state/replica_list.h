@@ -48,7 +48,7 @@ struct replica {
     struct rewind_request *rewind; /* owned; until PSYNC, and only for the connection's worker */
     bool capa_files;               /* it takes files: full_sync_frame.h */
     bool capa_format;              /* of format 5, too */
-    bool capa_format_7;
+    bool capa_format_7, capa_format_8;
     bool capa_libraries;     /* and the function libraries with them */
     bool no_files;           /* but cannot have them now */
     struct copy_place place; /* of an unfinished copy that it has */

@@ -34,6 +34,7 @@ enum { COPY_ID_BYTES = 40, COPY_HEAD_BYTES = 40, COPY_CHUNK_MAX = 1 << 20, COPY_
 #define COPY_CAPA "cairn-files-1"
 #define COPY_FORMAT_CAPA "cairn-format-5" /* it reads that format of the store; a replica that does not say so reads up to 4 */
 #define COPY_FORMAT_7_CAPA "cairn-format-7"
+#define COPY_FORMAT_8_CAPA "cairn-format-8"
 #define COPY_LIBRARIES_CAPA "cairn-functions"
 #define COPY_PLACE "cairn-copy"
 

@@ -231,12 +231,12 @@ def _() -> None:
 
 @test("a read error after DEL, MSET or MSETEX has changed some of its keys ends the process, and the restart undoes the command")
 def _() -> None:
-    keys = [f"{{k}}{i}" for i in range(300)]        # too large for the memory, so each is read a second time when it is changed
+    keys = [f"{{k}}{i}" for i in range(500)]        # too large for the memory, so each is read a second time when it is changed
     pairs = [word for key in keys for word in (key, "new")]
     with contextlib.ExitStack() as stack:
         shard = Shard(stack, maxmemory="16mb")
         for key in keys:
-            shard.c.must("JSON.SET", key, "$", '"' + "." * 100_000 + '"')
+            shard.c.must("JSON.SET", key, "$", '"' + "." * 60_000 + '"')     # short enough to lie in the key's record
         for words in (("DEL", *keys), ("MSET", *pairs), ("MSETEX", len(keys), *pairs, "XX")):
             check_interrupted(shard, words, str(words[0]).lower(), bad_read=len(keys) * 3 // 2)
             shard.c = stack.enter_context(shard.master.connect())

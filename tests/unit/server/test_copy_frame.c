@@ -64,7 +64,7 @@ START_TEST(manifest__is_refused_in_a_version_that_nobody_writes)
     set_checkpoint_free(&back);
     for (int version = 0; version <= STORE_FORMAT + 1; version++) {
         bytes.data[0] = (uint8_t)version;
-        ck_assert_int_eq(copy_manifest_parse(buf_slice(&bytes), &back, &selected) == OK, version == 1 || (version >= 3 && version <= 7));
+        ck_assert_int_eq(copy_manifest_parse(buf_slice(&bytes), &back, &selected) == OK, version == 1 || (version >= 3 && version <= 8));
         set_checkpoint_free(&back);
     }
     set_checkpoint_free(&c);

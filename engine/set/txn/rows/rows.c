@@ -271,6 +271,11 @@ enum err txn_format_counted(struct txn *t)
     return txn_raise_format(t, STORE_FORMAT_COUNTED);
 }
 
+enum err txn_format_json_pages(struct txn *t)
+{
+    return txn_raise_format(t, STORE_FORMAT_JSON_PAGES);
+}
+
 enum err txn_make_big(struct txn *t, struct obj *o)
 {
     struct obj_big big = {.id = ids_next(t->set->ids), .first = OBJ_BIG_FIRST};

@@ -1,9 +1,10 @@
 /*
- * json_type.c - the row of JSON documents. A document is always PACKED, whatever its size, and is its own one part.
+ * json_type.c - the row of JSON documents. A document is its own one part, in either form.
  */
 #include "engine/json/print.h"
 #include "engine/type/common/type.h"
 #include "engine/type/common/value_copy.h"
+#include "engine/type/json/json_document.h"
 
 static const char *encoding(const struct obj *o)
 {
@@ -15,17 +16,17 @@ static enum err next(struct value_walk *w, struct value_part *part)
 {
     if (w->started)
         return ERR_NOT_FOUND;
+    if (w->form == OBJ_BIG)
+        TRY(json_document_gather(w));
     w->started = true;
-    part->name = w->value;
+    part->name = w->form == OBJ_BIG ? buf_slice(&w->whole) : w->value;
     return OK;
 }
 
 static enum err build(struct value_build *b, const struct value_part *part)
 {
-    TRY(txn_format(b->txn, OBJ_JSON));
-    obj_value_set(b->o, part->name);
-    obj_count_set(b->o, 1);
-    txn_changed(b->txn, b->o);
+    TRY(json_document_format(b->txn, part->name.size));
+    json_document_fill(b->txn, b->o, part->name.data);
     return OK;
 }
 
