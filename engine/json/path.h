@@ -38,6 +38,7 @@ struct json_match {
 /* What the limit of work depends on, beside the path. */
 struct json_path_limit {
     size_t document_bytes; /* of the whole document, even if an excerpt is searched */
+    bool is_replay;        /* the write was accepted, perhaps by a server that does not count the text that patterns read */
 };
 
 /* Appends a struct json_match to `out` for each value that the path selects. ERR_INVALID: that takes too much work. */

@@ -6,28 +6,31 @@
  */
 #include "engine/json/path_priv.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
+#include "engine/json/pattern.h"
 
-#define PCRE2_CODE_UNIT_WIDTH 8
-#include <pcre2.h>
+#include <stdlib.h>
 
 enum {
     WORK_BASE = 10000000,
     WORK_PER_BYTE = 4,     /* of the document */
     BYTES_PER_WORK = 16,   /* of what is compared */
-    PATTERN_WORK = 200,    /* of compiling a regular expression, beside its bytes */
-    MATCH_HEAP_KB = 16 << 10,
+};
+
+/* A term that begins with $ has the same values for every candidate, so it is evaluated once. */
+struct root_term {
+    bool is_known;
+    size_t first, count; /* in root_matches */
 };
 
 struct search {
     const struct json_path *path;
     const uint8_t *root;
     int64_t work; /* that is left; negative: the search is given up */
-    /* The regular expression that was used last. */
-    const uint8_t *pattern;
-    pcre2_code *compiled; /* NULL: it is not valid, and matches nothing */
-    pcre2_match_data *match;
-    pcre2_match_context *limits;
+    bool is_replay;
+    struct json_matcher *matcher;
+    struct root_term *root_terms; /* by the number of the node; NULL: none has been evaluated */
+    struct buf root_matches;
 };
 
 /* Where matches go. */
@@ -45,53 +48,13 @@ static void follow(struct search *s, uint32_t step, const struct json_match *at,
 
 /* ---- Conditions ---- */
 
-static void pattern_compile(struct search *s, const uint8_t *pattern)
-{
-    struct slice text = json_string(pattern);
-    PCRE2_SIZE offset;
-    int error;
-
-    if (s->match == NULL) {
-        s->match = pcre2_match_data_create(1, NULL);
-        s->limits = pcre2_match_context_create(NULL);
-        check(s->match != NULL && s->limits != NULL);
-        (void)pcre2_set_heap_limit(s->limits, MATCH_HEAP_KB);
-    }
-    pcre2_code_free(s->compiled);
-    s->compiled = pcre2_compile(text.data, text.size, PCRE2_UTF | PCRE2_UCP | PCRE2_DOLLAR_ENDONLY | PCRE2_NEVER_BACKSLASH_C |
-                                                          PCRE2_AUTO_CALLOUT, &error, &offset, NULL);
-    s->pattern = pattern;
-    s->work -= PATTERN_WORK + (int64_t)text.size;
-}
-
-/* PCRE2 calls this for each item of the pattern that it tries. A negative result ends the match. */
-static int pattern_step(pcre2_callout_block *block, void *search)
-{
-    struct search *s = search;
-
-    (void)block;
-    return --s->work < 0 ? PCRE2_ERROR_CALLOUT : 0;
-}
-
 static bool matches_pattern(struct search *s, const uint8_t *subject, const uint8_t *pattern)
 {
-    struct slice text;
-    int result;
-
     if (json_kind(subject) != JSON_STRING || json_kind(pattern) != JSON_STRING)
         return false;
-    if (json_string(pattern).size > JSON_PATH_BYTES_MAX) /* from the document; PCRE2 would take 20 times its size, and then reject it */
-        return false;
-    if (s->pattern != pattern)
-        pattern_compile(s, pattern);
-    if (s->compiled == NULL)
-        return false;
-    text = json_string(subject);
-    (void)pcre2_set_callout(s->limits, pattern_step, s);
-    result = pcre2_match(s->compiled, text.data, text.size, 0, 0, s->match, s->limits);
-    if (result < 0 && result != PCRE2_ERROR_NOMATCH)
-        s->work = -1;
-    return result >= 0;
+    if (s->matcher == NULL)
+        s->matcher = json_matcher_new(&s->work, !s->is_replay);
+    return json_matcher_finds(s->matcher, pattern, json_string(subject));
 }
 
 static bool compare(struct search *s, enum path_kind kind, const uint8_t *a, const uint8_t *b)
@@ -99,9 +62,12 @@ static bool compare(struct search *s, enum path_kind kind, const uint8_t *a, con
     int order;
 
     s->work--;
-    if ((json_is_container(a) || json_is_container(b)) && (kind != PATH_EQUAL || *a != *b))
+    if ((json_is_container(a) || json_is_container(b)) && (kind != PATH_EQUAL || *a != *b || json_count(a) != json_count(b)))
         return false;
-    s->work -= (int64_t)(json_size(a) + json_size(b)) / BYTES_PER_WORK;
+    if (kind == PATH_MATCHES || json_is_container(a))
+        s->work -= (int64_t)(json_size(a) + json_size(b)) / BYTES_PER_WORK;
+    else
+        s->work -= (int64_t)(json_size(a) < json_size(b) ? json_size(a) : json_size(b)) / BYTES_PER_WORK;
     if (kind == PATH_EQUAL)
         return json_is_same(a, b);
     if (kind == PATH_MATCHES)
@@ -114,9 +80,25 @@ static bool compare(struct search *s, enum path_kind kind, const uint8_t *a, con
 /* The values of a term. */
 struct operand {
     const uint8_t *literal;
+    const struct root_term *of_root;
     struct buf matches;
     size_t count;
 };
+
+static const struct root_term *root_term_find(struct search *s, uint32_t term, bool one_is_enough) /* NOLINT(misc-no-recursion) */
+{
+    struct buf matches = {0};
+
+    if (s->root_terms == NULL)
+        s->root_terms = xcalloc(1 + s->path->nodes.size / sizeof(struct path_node), sizeof *s->root_terms);
+    if (!s->root_terms[term].is_known) {
+        follow(s, path_node(s->path, term)->left, &(struct json_match){0}, &(struct results){&matches, one_is_enough});
+        s->root_terms[term] = (struct root_term){true, json_matches_count(&s->root_matches), json_matches_count(&matches)};
+        buf_append_slice(&s->root_matches, buf_slice(&matches));
+        buf_free(&matches);
+    }
+    return &s->root_terms[term];
+}
 
 /* NOLINTNEXTLINE(misc-no-recursion) */
 static void operand_find(struct search *s, uint32_t term, const struct json_match *at, bool one_is_enough, struct operand *out)
@@ -128,12 +110,19 @@ static void operand_find(struct search *s, uint32_t term, const struct json_matc
         out->literal = s->path->literals.data + n->literal;
         return;
     }
-    follow(s, n->left, n->kind == PATH_CURRENT ? at : &(struct json_match){0}, &(struct results){&out->matches, one_is_enough});
+    if (n->kind == PATH_ROOT) {
+        out->of_root = root_term_find(s, term, one_is_enough);
+        out->count = out->of_root->count;
+        return;
+    }
+    follow(s, n->left, at, &(struct results){&out->matches, one_is_enough});
     out->count = json_matches_count(&out->matches);
 }
 
 static const uint8_t *operand_at(const struct search *s, const struct operand *o, size_t i)
 {
+    if (o->of_root != NULL)
+        return s->root + json_matches_at(&s->root_matches, o->of_root->first + i)->value;
     return o->literal != NULL ? o->literal : s->root + json_matches_at(&o->matches, i)->value;
 }
 
@@ -266,13 +255,14 @@ static void follow(struct search *s, uint32_t step, const struct json_match *at,
 
 enum err json_path_find(const struct json_path *p, const uint8_t *document, struct json_path_limit limit, struct buf *out)
 {
-    struct search s = {.path = p, .root = document, .work = WORK_BASE + WORK_PER_BYTE * (int64_t)limit.document_bytes};
+    struct search s = {.path = p, .root = document, .is_replay = limit.is_replay};
 
+    s.work = WORK_BASE + WORK_PER_BYTE * (int64_t)limit.document_bytes;
     follow(&s, p->first, &(struct json_match){0}, &(struct results){.matches = out});
-    if (s.match != NULL) {
-        pcre2_code_free(s.compiled);
-        pcre2_match_data_free(s.match);
-        pcre2_match_context_free(s.limits);
+    json_matcher_free(s.matcher);
+    if (s.root_terms != NULL) {
+        free(s.root_terms);
+        buf_free(&s.root_matches);
     }
     return s.work >= 0 ? OK : err_set(ERR_INVALID, "JSON Path error: the path takes too much work, or selects more than 4000000 values");
 }

@@ -366,11 +366,17 @@ static enum err search(struct valkey_search *s, struct slice path)
     buf_free(&copy);
     buf_free(&s->name);
     buf_free(&s->operand);
+    buf_free(&s->references);
     buf_free(&s->scratch);
     return s->work < 0 ? ERR_SYNTAX : e;
 }
 
-enum err valkey_read_reference(struct valkey_search *s, struct slice path)
+/* A path from the root has the same value for every candidate, so it is evaluated once. */
+struct reference {
+    const uint8_t *text, *value;
+};
+
+static enum err reference_add(struct valkey_search *s, struct slice path)
 {
     struct valkey_selection found = {0};
     struct valkey_search inner = {.root = s->root, .nesting = s->nesting, .work = s->work, .out = &found};
@@ -382,8 +388,23 @@ enum err valkey_read_reference(struct valkey_search *s, struct slice path)
     TRY(e);
     if (v == NULL || json_is_container(v))
         return ERR_SYNTAX;
-    buf_append_slice(&s->operand, json_bytes(v));
-    s->work -= (int64_t)json_size(v);
+    buf_append(&s->references, &(struct reference){path.data, v}, sizeof(struct reference));
+    return OK;
+}
+
+enum err valkey_read_reference(struct valkey_search *s, struct slice path)
+{
+    struct reference known = {0};
+    size_t at = 0;
+
+    do {
+        if (at == s->references.size)
+            TRY(reference_add(s, path));
+        memcpy(&known, s->references.data + at, sizeof known);
+        at += sizeof known;
+    } while (known.text != path.data);
+    buf_append_slice(&s->operand, json_bytes(known.value));
+    s->work -= (int64_t)(json_size(known.value) + at / sizeof known);
     return OK;
 }
 

@@ -19,6 +19,7 @@ struct valkey_search {
     int64_t work; /* that is left */
     struct valkey_selection *out;
     struct buf name, operand, scratch; /* the first two hold a value each, until the next one is read */
+    struct buf references;             /* the results of valkey_read_reference so far */
 };
 
 static inline char valkey_peek(const char **text)

@@ -65,8 +65,9 @@ static enum err read_excerpt(struct json_call *j)
 enum err json_call_match(struct json_call *j)
 {
     const uint8_t *root = json_call_document(j);
+    const struct json_path_limit limit = {json_document_size(&j->document, root), txn_is_replay(j->c->txn)};
 
-    return json_path_find(&j->path, root, (struct json_path_limit){json_document_size(&j->document, root)}, &j->matches);
+    return json_path_find(&j->path, root, limit, &j->matches);
 }
 
 enum err json_call_find(struct json_call *j, struct slice path)
