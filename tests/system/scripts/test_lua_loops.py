@@ -85,3 +85,21 @@ def _() -> None:
         for script in ("next({1}, 'x')", "for _ in next, {1}, 'x' do end", "next({1}, 0.5)"):
             true("invalid key to 'next'" in show(c.command("EVAL", script, 0), limit=1000), script)
         equal(c.must("EVAL", own, 0), 1)
+
+
+@test("many suspended loops over several tables all go on after they have lost their keys")
+def _() -> None:
+    script = """local tables, loops, sum = {}, {}, 0
+        for i = 1, 10 do tables[i] = {1, 2, 3} end
+        for i = 1, 2000 do
+            local t = tables[i % 10 + 1]
+            loops[i] = coroutine.wrap(function() for _ in pairs(t) do end for _, v in pairs(t) do coroutine.yield(v) end end)
+            loops[i]()
+            coroutine.wrap(function() for _ in pairs(t) do break end end)()
+        end
+        collectgarbage()
+        for _, t in ipairs(tables) do t[1], t[2] = nil, nil t.missing = nil end
+        for _, loop in ipairs(loops) do sum = sum + loop() end
+        return sum"""
+    with Server() as s, s.connect() as c:
+        equal(c.must("EVAL", script, 0), 6000)

@@ -17,7 +17,8 @@
 #include "server/script/vm/core/vm_priv.h"
 #include "server/script/vm/legacy/continuation.h"
 
-#define LOOPING_COROUTINES "looping coroutines" /* in the registry: a weak set of those that have begun a loop */
+/* In the registry: for each table, the set of the coroutines that have begun a loop over it. All keys are weak. */
+#define LOOPING_COROUTINES "looping coroutines"
 
 enum { LOOP_GENERATOR, LOOP_TABLE, LOOP_KEY }; /* the slots of a loop on the stack */
 enum { LIST_KEYS, LIST_POSITION };             /* the upvalues of next_listed; the position is 0 until the list is used */
@@ -86,13 +87,34 @@ static bool is_called_by_loop(lua_State *lua)
     return (caller->next_instruction[-1] & 63) == OP_TFORLOOP;
 }
 
+/* The table is the first value on the stack. */
 static void note_coroutine(lua_State *lua)
 {
     lua_getfield(lua, LUA_REGISTRYINDEX, LOOPING_COROUTINES);
+    lua_pushvalue(lua, 1);
+    lua_rawget(lua, -2);
+    if (lua_isnil(lua, -1)) {
+        lua_pop(lua, 1);
+        lua_createtable(lua, 0, 1);
+        (void)lua_getmetatable(lua, -2);
+        lua_setmetatable(lua, -2);
+        lua_pushvalue(lua, 1);
+        lua_pushvalue(lua, -2);
+        lua_rawset(lua, -4);
+    }
     lua_pushthread(lua);
     lua_pushboolean(lua, true);
     lua_rawset(lua, -3);
-    lua_pop(lua, 1);
+    lua_pop(lua, 2);
+}
+
+/* Removes a key without allocating anything. */
+static void forget(struct object *table, const struct value *key)
+{
+    struct value *value = (struct value *)luaH_get(table, key);
+
+    if (value->type != LUA_TNIL)
+        value->type = LUA_TNIL;
 }
 
 static int builtin_next(lua_State *lua)
@@ -115,6 +137,8 @@ static int builtin_next(lua_State *lua)
     if (lua_next(lua, 1) != 0)
         return 2;
     table->loops -= table->loops > 0 && is_called_by_loop(lua);
+    if (table->loops == 0 && t->c_calls_base > 0)
+        forget(vm_of(lua)->looping.coroutines, &t->base[0]);
     lua_pushnil(lua);
     return 1;
 }
@@ -202,11 +226,28 @@ static void protect_loops(struct loss *loss, lua_State *lua)
     }
 }
 
+/* Coroutines that have left their loops over the table are not looked at again. */
+static void protect_coroutines(struct loss *loss, struct object *by_table)
+{
+    const struct value table = {.table = loss->table, .type = LUA_TTABLE}, *set = luaH_get(by_table, &table);
+    struct value pair[2] = {{.type = LUA_TNIL}};
+    uint32_t of_main = loss->loops;
+
+    while (set->type == LUA_TTABLE && luaH_next(loss->lua, set->table, pair) != 0) {
+        uint32_t before = loss->loops;
+
+        protect_loops(loss, pair[0].thread);
+        if (loss->loops == before)
+            forget(set->table, &pair[0]);
+    }
+    if (loss->loops == of_main)
+        forget(by_table, &table);
+}
+
 void traversal_before_set(lua_State *lua, struct object *table, const struct value *key)
 {
     const struct vm *vm = vm_of(lua);
     struct loss loss = {.lua = lua, .table = table};
-    struct value pair[2] = {{.type = LUA_TNIL}};
     const struct table_node *home;
 
     if (luaH_get(table, key) != &luaO_nilobject_)
@@ -217,8 +258,7 @@ void traversal_before_set(lua_State *lua, struct object *table, const struct val
     else if (!is_full(table))
         return;
     protect_loops(&loss, vm->looping.main);
-    while (luaH_next(lua, vm->looping.coroutines, pair) != 0)
-        protect_loops(&loss, pair[0].thread);
+    protect_coroutines(&loss, vm->looping.coroutines);
     table->loops = loss.loops; /* without those that ended with break, return or an error */
 }
 
