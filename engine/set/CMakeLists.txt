@@ -41,6 +41,7 @@ room(engine_set
         writer/rank_find.c
         writer/rank_tree.c
         writer/reclaim_saved.c
+        writer/replay_cost.c
         writer/settle.c
         writer/sorted_files.c
         writer/transfer.c

@@ -13,6 +13,7 @@
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/recall.h"
 #include "engine/set/txn/txn.h"
+#include "engine/set/writer/durable.h"
 #include "server/client/clients.h"
 #include "server/client/monitor.h"
 #include "server/node/node_priv.h"
@@ -103,6 +104,8 @@ static void count_call(struct executor *x, const struct session *s, struct tenta
         stats_record(x->stats, call.command, call.spent_ns, call.failed ? STATS_FAILED : STATS_DONE);
 }
 
+enum { WORK_SAMPLE_NS = 1 << 21 }; /* the period of set_sample_work; a power of two */
+
 /* Statistics, logs of commands, MONITOR of a command that was run to its end. */
 static void account(struct executor *x, const struct call *call, uint64_t began_ns, size_t mark)
 {
@@ -117,6 +120,8 @@ static void account(struct executor *x, const struct call *call, uint64_t began_
     uint64_t bytes = cost.request_bytes > cost.reply_bytes ? cost.request_bytes : cost.reply_bytes;
 
     x->clock_ns = now;
+    if (__builtin_expect((now ^ began_ns) >= WORK_SAMPLE_NS, 0) && call->txn != NULL)
+        set_sample_work(n->set, (now / WORK_SAMPLE_NS - began_ns / WORK_SAMPLE_NS) * WORK_SAMPLE_NS, (command->flags & FACT_WRITE) != 0);
     count_call(x, s, (struct tentative_call){command->index, spent, reply->error_at != SIZE_MAX, 1});
     if (__builtin_expect(reply->error_at != SIZE_MAX && !reply->counted, 0))
         stats_error(n->stats, errors_code(slice_of(reply->out->data + reply->error_at,

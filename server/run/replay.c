@@ -20,6 +20,7 @@
 #include "persistence/wal.h"
 #include "server/node/node_priv.h"
 #include "server/run/execute.h"
+#include "server/run/redo.h"
 #include "server/run/resp.h"
 
 struct suspect {
@@ -215,7 +216,7 @@ static enum err run(struct replay *r, const struct command *command, const struc
         return txn_replay_move_out(c.txn, argv[1]);
     if (strcmp(command->name, "touch") == 0)
         return txn_replay_move_in(c.txn, argv[1]);
-    return command->run(&c);
+    return redo_command(&c);
 }
 
 static bool is_trouble(enum err e)

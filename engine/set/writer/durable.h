@@ -24,6 +24,12 @@ enum err set_flush_memtable(struct set *s, unsigned db) WARN_UNUSED;
  */
 bool set_pressed(struct set *s);
 
+/*
+ * Reports a command during which a clock with a period of some milliseconds has advanced by elapsed_ns. Such samples add up to the time of
+ * all writes (replay_cost.h). A sample counts at most the processor time of the thread since its last one, so waiting does not count.
+ */
+void set_sample_work(struct set *s, uint64_t elapsed_ns, bool is_write);
+
 /* About how much memory the writer will allocate at once for its next pass, beyond what it holds already. */
 uint64_t set_writer_needs(struct set *s);
 

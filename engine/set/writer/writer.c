@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "engine/set/writer/hint_pruner.h"
 #include "engine/set/writer/quiet.h"
+#include "engine/set/writer/replay_cost.h"
 #include "engine/set/writer/settle.h"
 #include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
@@ -208,6 +209,13 @@ static enum err floor_raise(struct set *s, lsn_t floor)
     return OK;
 }
 
+static uint64_t dirty_bytes(struct set *s)
+{
+    int64_t bytes = atomic_load(&cache_of(s)->dirty_bytes);
+
+    return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
 enum pass_kind {
     PASS_OBJECTS, /* writes the dirty objects only, rule (3) */
     PASS_FLOOR,   /* also the counts and the floor */
@@ -220,6 +228,8 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
     lsn_t floor;
     enum err e = OK;
     bool large = drain_is_large(s);
+    uint64_t work_ns = atomic_load(&drain_of(s)->work_ns);
+    lsn_t old_floor = atomic_load(&s->databases.floor);
 
     /*
      * A piece that overlaps the memtable cannot be ingested, and as a batch it takes three times its size in memory. So the rows of big
@@ -232,6 +242,7 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
     floor = floor_now(s);
     if (floor < atomic_load(&s->databases.floor))
         floor = atomic_load(&s->databases.floor);
+    atomic_fetch_add(&drain_of(s)->written_bytes, dirty_bytes(s));
     drain_of(s)->flight->without_counts = kind == PASS_OBJECTS;
     drain_of(s)->flight->of_large_pass = large;
     for (unsigned i = 0, db; e == OK && (space = set_space_next(s, &i, &db)) != NULL;)
@@ -243,6 +254,10 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
     drain_of(s)->hold_floor = false;
     if (e == OK && (kind == PASS_DURABLE || flush_due(s, floor)))
         e = kind == PASS_OBJECTS ? writer_flush(s) : floor_raise(s, floor);
+    if (atomic_load(&s->databases.floor) != old_floor) {
+        atomic_fetch_sub(&drain_of(s)->work_ns, work_ns);
+        atomic_store(&drain_of(s)->written_bytes, 0);
+    }
     if (atomic_load(&cache_of(s)->dirty_bytes) <= dirty_limit(s))
         atomic_store(&writer_of(s)->pressure.dirty_grace, 0);
     atomic_fetch_add(&drain_of(s)->drains, 1);
@@ -381,6 +396,16 @@ static bool pass_due(struct set *s, uint64_t idle_ms, unsigned quiet_looks)
     return idle_ms >= IDLE_DRAIN_MS && atomic_load(&cache_of(s)->dirty_bytes) > 0 && needs_room(s, quiet_looks >= QUIET_LOOKS);
 }
 
+static bool replay_is_too_long(struct set *s, struct replay_limit *limit)
+{
+    lsn_t floor = atomic_load(&s->databases.floor), end = set_log_tail(s) + 1;
+    const struct replay_cost cost = {.work_ns = atomic_load(&drain_of(s)->work_ns),
+                                     .log_bytes = end > floor ? end - floor : 0,
+                                     .changed_bytes = atomic_load(&drain_of(s)->written_bytes) + dirty_bytes(s)};
+
+    return atomic_load(&s->replaying) == 0 && replay_limit_is_reached(limit, cost, clock_steady_ms());
+}
+
 /* The memory of the last pass goes back: up to 110 MB. */
 static void rest(struct set *s)
 {
@@ -427,6 +452,8 @@ static void run(void *set)
     struct set *s = set;
     struct writer_thread *w = thread_of(s);
     struct quiet quiet = {0};
+    struct replay_limit replay_limit = {.log_bytes_max = w->log_bytes_max, .looked_ms = clock_steady_ms()};
+    bool shortens_replay = false;
     struct hint_pruner pruner = {0};
     msec_t prunes_until_ms = 0; /* even if the next pass is due, the pruner gets as much time as the last one took */
     enum pass_kind kind = PASS_FLOOR;
@@ -441,7 +468,8 @@ static void run(void *set)
 
         writer_check(store_fatal_error(s->store)); /* a replica that waits for a full sync has no pass that would notice it */
         quiet_looks = resting ? quiet_looks + 1 : 0;
-        due = pass_due(s, idle_ms, quiet_looks);
+        shortens_replay = shortens_replay || replay_is_too_long(s, &replay_limit);
+        due = shortens_replay || pass_due(s, idle_ms, quiet_looks);
         if (transfers_are_due(s)) { /* a piece of a copy and a pass take turns */
             writer_check(transfers_step(s));
             idle_ms = 0;
@@ -466,7 +494,8 @@ static void run(void *set)
         }
         wanted = w->passes_wanted;
         asked = wanted > w->passes_done;
-        kind = asked ? PASS_DURABLE : kind_due(s, kind);
+        kind = asked || shortens_replay ? PASS_DURABLE : kind_due(s, kind);
+        shortens_replay = false;
         drained = atomic_load(&drain_of(s)->drained);
         began_ms = clock_steady_ms();
         writer_check(pass(s, kind, asked));

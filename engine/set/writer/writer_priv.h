@@ -17,6 +17,7 @@ struct drain {
     atomic_bool batch_unflushed;         /* the writer has put rows into a memtable since the last flush */
     atomic_bool hint_prune_failed;       /* the last requested round has left a slot out */
     atomic_uint hint_prune_request;      /* hint_pruner_request; 0: none is open */
+    atomic_uint_fast64_t work_ns, written_bytes; /* since the floor last rose: replay_cost.h */
     atomic_uint_fast64_t drains, drained, ingests, batches, hints_pruned;
 };
 

@@ -18,6 +18,7 @@
 #include "server/pubsub/tracking.h"
 #include "server/replication/replica/replica_priv.h"
 #include "server/replication/state/repl_slot_marks.h"
+#include "server/run/redo.h"
 #include "server/run/resp.h"
 #include "server/run/waiting.h"
 
@@ -98,7 +99,7 @@ enum err applier_run_raw(struct applier *a, const struct command *command, const
     if (with_txn)
         txn_reports(a->x.txn, command->event);
     a->session.dialect_notes = 0;
-    e = command->run(&c);
+    e = redo_command(&c);
     if ((a->session.dialect_notes & a->repl->dialect.unstable) != 0)
         atomic_store(&a->repl->dialect.needs_check, true);
     if (e != OK && repl_damage_skips(a->repl, e))
