@@ -103,6 +103,30 @@ void wait_landed(struct set *s)
     pthread_mutex_unlock(&w->lock);
 }
 
+/* ---- Chunks ---- */
+
+static lsn_t position_now(struct set *s)
+{
+    lsn_t replaying = atomic_load(&s->replaying);
+
+    return replaying != 0 ? replaying : set_log_tail(s);
+}
+
+void writer_note_chunk(struct set *s, size_t bytes)
+{
+    if (atomic_fetch_add_explicit(&drain_of(s)->chunk_bytes, bytes, memory_order_relaxed) == 0)
+        atomic_store(&drain_of(s)->chunks_since, position_now(s));
+}
+
+/* The writer calls this between its passes, so the grace lasts while the chunks are being written. */
+static void chunk_grace_update(struct set *s)
+{
+    uint64_t bytes = atomic_load(&drain_of(s)->chunk_bytes), since = atomic_load(&drain_of(s)->chunks_since);
+    uint64_t logged = bytes > 0 ? position_now(s) - since : 0;
+
+    atomic_store(&writer_of(s)->chunk_grace, bytes > logged ? bytes - logged : 0);
+}
+
 /* ---- Floor, flush ---- */
 
 /*
@@ -242,6 +266,7 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
     floor = floor_now(s);
     if (floor < atomic_load(&s->databases.floor))
         floor = atomic_load(&s->databases.floor);
+    atomic_store(&drain_of(s)->chunk_bytes, 0);
     atomic_fetch_add(&drain_of(s)->written_bytes, dirty_bytes(s));
     drain_of(s)->flight->without_counts = kind == PASS_OBJECTS;
     drain_of(s)->flight->of_large_pass = large;
@@ -468,6 +493,7 @@ static void run(void *set)
 
         writer_check(store_fatal_error(s->store)); /* a replica that waits for a full sync has no pass that would notice it */
         quiet_looks = resting ? quiet_looks + 1 : 0;
+        chunk_grace_update(s);
         shortens_replay = shortens_replay || replay_is_too_long(s, &replay_limit);
         due = shortens_replay || pass_due(s, idle_ms, quiet_looks);
         if (transfers_are_due(s)) { /* a piece of a copy and a pass take turns */

@@ -43,6 +43,7 @@ struct transfers {           /* transfer.h */
 struct writer { /* NOLINT(clang-analyzer-optin.performance.Padding): the gate has a cache line of its own */
     atomic_uint_fast64_t dirty_bytes_max;
     atomic_uint_fast64_t unflushed_bytes; /* writer_count_unflushed, since the last flush began */
+    atomic_uint_fast64_t chunk_grace;     /* what may be dirty beyond the usual limit: writer_note_chunk */
     struct pressure pressure;
     struct parcels parcels;
     struct transfers transfers;
@@ -91,6 +92,21 @@ enum err writer_flush(struct set *s);
 /* Counts a batch that was written to the memtables, and tells whether such batches have filled them. */
 void writer_count_unflushed(struct set *s, struct batch *b);
 bool writer_must_flush(struct set *s);
+
+/*
+ * A short command dirties a whole chunk of a bitmap, a filter or a document. If such a value were written whenever the usual amount is
+ * dirty, most of its chunks would be written for a single change each. So the chunks that are noted here do not count towards that amount
+ * until the log has grown by as much, or until writer_chunk_bytes_max are dirty in all.
+ */
+void writer_note_chunk(struct set *s, size_t bytes);
+
+static inline uint64_t writer_chunk_bytes_max(struct set *s)
+{
+    uint64_t by_setting = 3 * atomic_load_explicit(&writer_of(s)->dirty_bytes_max, memory_order_relaxed);
+    uint64_t by_memory = atomic_load_explicit(&cache_of(s)->budget_bytes, memory_order_relaxed) / 8 * 7;
+
+    return by_setting < by_memory ? by_setting : by_memory;
+}
 
 /* drain.c */
 void obj_dirty(struct set *s, struct slot *slot, struct obj *o);

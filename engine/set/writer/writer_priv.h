@@ -18,6 +18,8 @@ struct drain {
     atomic_bool hint_prune_failed;       /* the last requested round has left a slot out */
     atomic_uint hint_prune_request;      /* hint_pruner_request; 0: none is open */
     atomic_uint_fast64_t work_ns, written_bytes; /* since the floor last rose: replay_cost.h */
+    atomic_uint_fast64_t chunk_bytes;            /* writer_note_chunk, since the last pass began */
+    atomic_uint_fast64_t chunks_since;           /* the position of the log at the first of them */
     atomic_uint_fast64_t drains, drained, ingests, batches, hints_pruned;
 };
 
@@ -39,15 +41,19 @@ enum err parcels_deliver_all(struct set *s); /* all that are posted now; for the
 void parcels_discard(struct set *s);         /* at the close: the log has their changes */
 
 /*
- * What may be dirty before a drain starts: never more than half of the budget. Replay uses all of that half: its objects
+ * What may be dirty before a drain starts: apart from chunks, at most half of the budget. Replay uses all of that half: its objects
  * were made without asking the store, and a drain has to ask, so draining meanwhile costs more than replay itself.
  */
 static inline int64_t dirty_limit(struct set *s)
 {
     uint64_t most = atomic_load_explicit(&writer_of(s)->dirty_bytes_max, memory_order_relaxed);
     uint64_t half = atomic_load_explicit(&cache_of(s)->budget_bytes, memory_order_relaxed) / 2;
+    uint64_t usual = most < half && atomic_load_explicit(&s->replaying, memory_order_relaxed) == 0 ? most : half;
+    uint64_t grace = atomic_load_explicit(&writer_of(s)->chunk_grace, memory_order_relaxed), ceiling;
 
-    return (int64_t)(most < half && atomic_load_explicit(&s->replaying, memory_order_relaxed) == 0 ? most : half);
+    if (__builtin_expect(grace == 0, 1) || (ceiling = writer_chunk_bytes_max(s)) < usual)
+        return (int64_t)usual;
+    return (int64_t)(usual + grace < ceiling ? usual + grace : ceiling);
 }
 
 #endif

@@ -432,18 +432,37 @@ enum err txn_index_get(struct txn *t, struct obj *o, uint64_t index, struct slic
     return element_find(t, o, hash, slice_of(name, sizeof name), value);
 }
 
+/* Whether the changed chunks of an existing value fit into the memory for objects. They are then no burden of the transaction. */
+static bool chunks_fit(struct txn *t, struct obj *o)
+{
+    uint64_t most = writer_chunk_bytes_max(t->set);
+
+    if (obj_elements(o)->rows != ROWS_NAMED || (o->type == OBJ_STRING ? obj_count(o) : obj_big_get(o).spare) > most)
+        return false;
+    obj_charge(&t->account, o);
+    return atomic_load_explicit(&cache_of(t->set)->dirty_bytes, memory_order_relaxed) <= (int64_t)most && !bounds_is_crowded(t);
+}
+
 void txn_index_put(struct txn *t, struct obj *o, uint64_t index, struct slice value)
 {
     uint8_t name[8];
     uint32_t hash = elements_index(index, name);
     struct elements *e = elements_of(o);
-    size_t changes = e->change_count;
-    bool repeats_chunk;
+    size_t before = elements_dirty_memory(e), growth;
 
     (void)touch(t, o);
     elements_put(e, hash, slice_of(name, sizeof name), value, NULL);
-    repeats_chunk = o->type == OBJ_STRING && e->change_count == changes && e->change_bytes == e->change_bytes_seen;
-    element_changed(t, o, repeats_chunk ? 0 : sizeof name + value.size); /* many edits of one chunk are no large change */
+    if (o->type == OBJ_LIST) {
+        element_changed(t, o, sizeof name + value.size);
+        return;
+    }
+    growth = elements_dirty_memory(e) > before ? elements_dirty_memory(e) - before : 0; /* many edits of one chunk are no large change */
+    if (growth > 0 && chunks_fit(t, o)) {
+        writer_note_chunk(t->set, growth);
+        e->change_bytes_seen = e->change_bytes;
+        growth = 0;
+    }
+    element_changed(t, o, growth);
 }
 
 void txn_index_delete(struct txn *t, struct obj *o, uint64_t index)
