@@ -20,6 +20,8 @@ unit_test(counts SOURCES test_counts.c USES engine_harness engine_type engine_se
 unit_test(permit SOURCES test_permit.c USES engine_harness engine_type engine_set)
 unit_test(hints SOURCES test_hints.c USES engine_harness engine_set)
 unit_test(write_delay SOURCES test_write_delay.c USES engine_set)
+unit_test(replay_cost SOURCES test_replay_cost.c USES engine_set)
+unit_test(json_pages SOURCES test_json_pages.c USES engine_json)
 unit_test(work_budget SOURCES test_work_budget.c USES engine_harness engine_type)
 unit_test(preload SOURCES test_preload.c USES engine_harness engine_set)
 unit_test(expiry SOURCES test_expiry.c USES engine_harness engine_set)
