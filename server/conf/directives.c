@@ -162,7 +162,8 @@ const struct option option_table[] = {
       "The memory for cached keys, RocksDB and buffers. It does not limit the data set. 0 means half of the machine's or container's "
       "memory."),
     M("set-dirty-bytes-max", NULL, IMM, "1gb", 65536, ANY,
-      "The maximum size of the changed keys that are in memory and not yet flushed to RocksDB."),
+      "The maximum size of the changed keys that are in memory and not yet flushed to RocksDB. Edits of large bitmaps, filters and "
+      "documents may take three times as much."),
     B("jemalloc-bg-thread", NULL, IMM, "yes", "Let background threads of the allocator return free memory to the system."),
     B("disable-thp", NULL, IMM, "no", "Do not use transparent huge pages."),
     /* Eviction */
