@@ -83,7 +83,11 @@ void set_slot_sizes(struct set *s, unsigned db, uint64_t bytes[SLOTS])
 {
     const struct space *space = set_space(s, db);
 
-    set_slot_disk_bytes(s, db, 0, SLOTS, bytes);
-    for (unsigned i = 0; space != NULL && i < SLOTS; i++)
-        bytes[i] = atomic_load(&space->slots[i].keys) > 0 ? bytes[i] + unflushed_bytes(s, space, (slot_t)i) : 0;
+    for (unsigned i = 0; i < SLOTS; i++) {
+        bytes[i] = 0;
+        if (space == NULL || atomic_load(&space->slots[i].keys) == 0)
+            continue;
+        set_slot_disk_bytes(s, db, (slot_t)i, 1, &bytes[i]);
+        bytes[i] += unflushed_bytes(s, space, (slot_t)i);
+    }
 }
