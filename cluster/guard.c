@@ -8,6 +8,7 @@
  */
 #include "cluster/guard.h"
 
+#include "base/num.h"
 #include "cluster/bus/bus_state.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/model/node.h"
@@ -55,6 +56,19 @@ static const char *refuse_forgetting(const struct cluster *c, const struct node 
     return NULL;
 }
 
+/* An empty node may meet a node that it knows once more, because that node may have forgotten it. */
+static const char *refuse_meeting(const struct cluster *c, const struct cluster_command *command)
+{
+    bool is_known = false;
+    uint64_t bus_port;
+
+    for (size_t i = 0; i < c->node_count && command->argc == 3 && num_parse_u64(command->argv[2], &bus_port); i++)
+        is_known |= slice_is(command->argv[0], c->nodes[i]->ip) && c->nodes[i]->bus_port == bus_port;
+    if ((c->assigned_count > 0 && !is_known) || c->myself->slot_count > 0 || cluster_has_keys(c))
+        return "this node has keys or belongs to a cluster with slots";
+    return NULL;
+}
+
 static const char *refuse_slots(const struct cluster *c)
 {
     for (size_t i = 0; i < c->node_count; i++)
@@ -73,7 +87,7 @@ const char *guard_refusal(const struct cluster *c, const struct guard *guard, co
         return "this node has another master";
     switch (command->type) {
     case CLUSTER_CMD_MEET:
-        return c->assigned_count > 0 || cluster_has_keys(c) ? "this node has keys or belongs to a cluster with slots" : NULL;
+        return refuse_meeting(c, command);
     case CLUSTER_CMD_ADDSLOTSRANGE:
         return refuse_slots(c);
     case CLUSTER_CMD_REPLICATE:
@@ -109,7 +123,7 @@ void guard_print_info(const struct cluster *c, struct buf *out)
 {
     const struct sync_record *r = sync_is_active(c) ? &c->sync->own->record : NULL;
 
-    buf_append_format(out, "slots_open:%u\r\n", c->migrating_count + c->importing_count);
+    buf_append_format(out, "spreads_masters:%d\r\n", c->config.spread_masters);
     buf_append_format(out, "sync_min_copies:%d\r\nsync_member_ids:", c->config.sync_min_copies);
     for (unsigned i = 0; r != NULL && i < r->member_count; i++)
         buf_append_format(out, "%s%s", i > 0 ? "," : "", r->members[i].node);

@@ -17,7 +17,7 @@ const char *guard_refusal(const struct cluster *c, const struct guard *guard, co
 /* The number of keys that this master is deleting. It is 0 if the node has slots or other keys, and so is not about to be empty. */
 uint64_t guard_keys_until_empty(const struct cluster *c);
 
-/* Appends the INFO fields that a planner needs: the open slots, and the members and witnesses of this node's in-sync set. */
+/* Appends the INFO fields that a planner needs, such as the members and witnesses of this node's in-sync set. */
 void guard_print_info(const struct cluster *c, struct buf *out);
 
 #endif

@@ -57,6 +57,7 @@ static void describe(const struct census *c, const struct census_node *n, struct
     out->failed = n->row.is_failed || out->wiped;
     out->down_ms = down_ms(c, n);
     out->never_fails_over = n->row.never_fails_over;
+    out->keeps_role = info_text_is(info, "spreads_masters", "0");
     out->has_keys = slice_contains(info, ":keys=");
     out->migrating = n->row.has_open_slots || info_text_number(info, "slots_open") > 0;
     for (size_t i = 0; i < n->migrations.count; i++)

@@ -37,6 +37,8 @@ enum err operation_join(const struct operation *op)
     TRY(operation_provision(op, op->other, op->node));
     TRY(operation_send(op, op->node, NET_WORDS("MEET", numeric_address(op->other), port, bus_port)));
     e = operation_await(op, "joins the cluster", knows_both);
+    if (e == ERR_AGAIN && info_text_number(census_info(op->node), "cluster_slots_assigned") > 0)
+        return err_set(e, "%s is not accepted yet; a cluster refuses a node for a minute after forgetting it", ADDRESS_OF(op->node));
     if (e == ERR_AGAIN)
         return err_set(
             e,
