@@ -161,13 +161,14 @@ static enum err find_leaving(struct reshape *r, const struct census *c)
 static enum err aim(void *context, const struct census *c, struct plan_goal *goal)
 {
     const struct reshape *r = context;
+    const size_t shard_of = r->shard_of[0] != '\0' ? inventory_find(&c->inventory, r->shard_of) : INVENTORY_NONE;
 
     goal->copies = r->copies;
     goal->shards = r->shards;
     goal->accepts_risk = r->arguments->force;
     for (size_t i = 0; i < r->joining_names.count; i++) {
         goal->wishes[c->candidates[i]].joins = true;
-        goal->wishes[c->candidates[i]].shard_of = r->shard_of[0] != '\0' ? inventory_find(&c->inventory, r->shard_of) : INVENTORY_NONE;
+        goal->wishes[c->candidates[i]].shard_of = shard_of == INVENTORY_NONE && r->replaces ? c->candidates[i] : shard_of;
     }
     for (size_t i = 0; i < r->leaving_count; i++) {
         const size_t node = inventory_find(&c->inventory, r->leaving_ids[i]);
