@@ -72,7 +72,7 @@ static enum err copy_settings(const struct admin *a, const struct provision *p, 
     words[count++] = SLICE_LITERAL("CONFIG");
     words[count++] = SLICE_LITERAL("SET");
     for (size_t i = 0; i + 1 < wanted->count; i += 2) {
-        const struct slice name = buf_slice(&wanted->items[i].text), value = buf_slice(&wanted->items[i + 1].text);
+        const struct slice name = slice_str(answer_text(&wanted->items[i])), value = buf_slice(&wanted->items[i + 1].text);
         const struct answer *old = answer_field(present, answer_text(&wanted->items[i]));
 
         if (old == NULL || slice_equal(buf_slice(&old->text), value) || (p->is_group && slice_starts(name, "sync-")))

@@ -84,7 +84,7 @@ static void choose_seeds(struct run *r, const struct census *c, const struct pla
 {
     size_t count = 0;
 
-    for (size_t k = 0; k < 2 * c->count && count < SEEDS_MAX; k++) {
+    for (size_t k = 0; c->count > 0 && k < 2 * c->count && count < SEEDS_MAX; k++) {
         const size_t i = (c->seed + k) % c->count;
         const bool is_preferred = i == c->seed || !goal->wishes[i].leaves;
 

@@ -119,17 +119,28 @@ enum err operation_await_migrations(const struct operation *op)
     }
 }
 
-/* Slots keep the guarantee of synchronous replication only if the target has it before they move. */
-static enum err await_sync_mode(const struct operation *op)
+static bool archives(struct slice info)
 {
-    struct waiter w = {.admin = op->admin};
-    struct answer info = {0};
-    enum err e;
+    return info_text_is(info, "archive_enabled", "1") && info_text_is(info, "archive_last_error", "") &&
+           !info_text_is(info, "archive_settings_pending", "1");
+}
 
-    while ((e = operation_info(op, op->other, "replication", &info)) == OK && !info_text_is(buf_slice(&info.text), "sync_state", "on"))
-        if ((e = waiter_pause(&w, "%s must show sync_state:on before it gets slots of a synchronous shard", ADDRESS_OF(op->other))) != OK)
-            break;
-    answer_free(&info);
+/* Slots keep synchronous replication and point-in-time recovery only if the target has them before the slots move. */
+static enum err require_protection(const struct operation *op)
+{
+    const struct slice source = census_info(op->node);
+    char why[NET_CALL_PROBLEM_SIZE / 2];
+    struct answer target = {0};
+    enum err e = OK;
+
+    TRY(operation_info(op, op->other, "default", &target));
+    info_text_copy(why, sizeof why, info_text_field(buf_slice(&target.text), "archive_last_error"));
+    if (info_text_is(source, "sync_state", "on") && !info_text_is(buf_slice(&target.text), "sync_state", "on"))
+        e = err_set(ERR_AGAIN, "%s gets no slots of a synchronous shard before it shows sync_state:on", ADDRESS_OF(op->other));
+    else if (archives(source) && !archives(buf_slice(&target.text)))
+        e = err_set(ERR_AGAIN, "%s gets no slots before it can archive its log%s%s", ADDRESS_OF(op->other), why[0] != '\0' ? ": " : "",
+                    why);
+    answer_free(&target);
     return e;
 }
 
@@ -141,8 +152,7 @@ static enum err prepare_new_shard(const struct operation *op)
         if (n->answered && (n == op->other || strcmp(n->row.master, op->other->row.id) == 0))
             TRY(operation_provision(op, op->node, n));
     }
-    if (info_text_is(census_info(op->node), "sync_state", "on"))
-        TRY(await_sync_mode(op));
+    TRY(require_protection(op));
     return operation_outcome(provision_functions(op->admin, &(struct provision){.from = &op->node->endpoint, .to = &op->other->endpoint}));
 }
 

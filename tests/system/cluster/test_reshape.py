@@ -220,6 +220,28 @@ def _() -> None:
         equal([len(shard) for shard in shards(c)], [2, 1, 1])
 
 
+@test("add takes back a node that was forgotten, and gives it no slots while it cannot archive", seconds=400)
+def _() -> None:
+    with Cluster(2, create=False) as c:
+        first, new = c.nodes
+        tool("create", first.address, "--copies", 1, "--shards", 1)
+        must(first, "CLUSTER", "MEET", "127.0.0.1", new.port)
+        c.wait_ok()
+        wait_until(lambda: c.id_of(new) in c.table(first), 30, "the nodes know each other")
+        must(first, "CLUSTER", "FORGET", c.id_of(new))
+        repository = os.path.join(first.folder, "backups")
+        subprocess.run([os.path.join(os.path.dirname(PROGRAM), "cairn-snapshot"), "backup", "-p", str(first.port), repository],
+                       check=True, capture_output=True)
+        first.restart()  # this ends the ban of the forgotten node
+        tool("config", first.address, "set", "archive-interval", 1, "archive-repository", "backups")  # inside each data directory
+        with running("add", first.address, new.address) as process:
+            true(any("before it can archive" in line for line in process.stdout), "the reason is shown")
+            equal(c.table(new)[c.id_of(new)]["slots"], [])
+            os.symlink(repository, os.path.join(new.folder, "backups"))
+            equal(process.wait(), 0)
+        equal(len(shards(c)), 2)
+
+
 @test("restart upgrades a released version, hands masters over and back, and continues after it was killed", seconds=400)
 def _() -> None:
     with Cluster(6, binaries=[released_server(RELEASED_0_6)] * 6, create=False, sync_replication="yes") as c:
