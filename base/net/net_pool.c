@@ -156,7 +156,7 @@ static enum err dial(const struct net_pool_options *o, struct connection *c)
     c->client = (struct net_client){.fd = -1, .may_wait = o->may_wait, .context = o->context};
     c->source = (struct answer_source){.more = receive, .context = c};
     c->tls_hint = o->tls_hint;
-    if (o->connect(o->context, &c->client, &c->to, c->timeout_ms) != OK)
+    if (o->dial(o->context, &c->client, &c->to, c->timeout_ms) != OK)
         return ERR_IO;
     return o->password != NULL && o->password[0] != '\0' ? log_in(o, c) : OK;
 }

@@ -16,7 +16,7 @@ struct net_pool_options {
     const char *tls_hint;        /* optional advice for a connection that ends before its first reply */
 
     /* Connects `c` and starts TLS if that is wanted. The text of an error does not name the address. */
-    enum err (*connect)(void *context, struct net_client *c, const struct net_endpoint *to, msec_t timeout_ms);
+    enum err (*dial)(void *context, struct net_client *c, const struct net_endpoint *to, msec_t timeout_ms);
     /* Optional, as in struct net_client: an error cancels the calls that wait. */
     enum err (*may_wait)(void *context);
     void *context;

@@ -40,10 +40,8 @@ enum err operation_join(const struct operation *op)
     if (e == ERR_AGAIN && info_text_number(census_info(op->node), "cluster_slots_assigned") > 0)
         return err_set(e, "%s is not accepted yet; a cluster refuses a node for a minute after forgetting it", ADDRESS_OF(op->node));
     if (e == ERR_AGAIN)
-        return err_set(
-            e,
-            "%s and %s do not reach each other on the cluster bus: check that the ports %u and %s are open, and that tls-cluster is the same",
-            ADDRESS_OF(op->node), ADDRESS_OF(op->other), op->node->row.bus_port, bus_port);
+        return err_set(e, "%s and %s do not reach each other on the cluster bus: check tls-cluster, and that the ports %u and %s are open",
+                       ADDRESS_OF(op->node), ADDRESS_OF(op->other), op->node->row.bus_port, bus_port);
     return e;
 }
 

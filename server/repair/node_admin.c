@@ -97,7 +97,7 @@ struct node_admin *node_admin_open(struct node *n, const struct node_admin_optio
         .user = o->password != NULL ? copy_text(o->user, &c->user) : config_string(config, "masteruser", &c->user),
         .password = o->password != NULL ? copy_text(o->password, &c->password) : config_string(config, "masterauth", &c->password),
         .timeout_ms = o->timeout_ms != 0 ? o->timeout_ms : NODE_ADMIN_TIMEOUT_MS,
-        .connect = connect_to,
+        .dial = connect_to,
         .may_wait = may_wait,
         .context = c,
     };

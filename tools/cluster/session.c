@@ -193,7 +193,7 @@ static struct net_pool *new_pool(struct session_state *s, const char *password)
         .password = password,
         .timeout_ms = SESSION_TIMEOUT_MS,
         .tls_hint = s->tls != NULL ? "does the node require --cert and --key?" : "does the node require --tls?",
-        .connect = connect_to,
+        .dial = connect_to,
         .may_wait = may_wait,
         .context = s,
     };
