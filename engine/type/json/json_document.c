@@ -286,6 +286,7 @@ static void replace(struct json_document *d, struct json_edits *edits)
         edit_copy(d, edits, &copy);
         value = copy.data;
     }
+    check(value != NULL);
     txn_reset_value(d->txn, d->o, OBJ_JSON);
     json_document_fill(d->txn, d->o, value);
     buf_free(&copy);
