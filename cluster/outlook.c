@@ -92,6 +92,7 @@ void outlook_get(const struct cluster *c, struct outlook *out)
         if (node_is(n, NODE_HANDSHAKE))
             continue;
         out->digest = digest_with(out->digest, c, n);
+        out->is_meeting |= n->meet_sent != 0 && answers(c, n);
         out->misses_node |= !answers(c, n);
         if (may_be_in_charge(n) && (out->in_charge[0] == '\0' || strcmp(n->id, out->in_charge) < 0))
             memcpy(out->in_charge, n->id, sizeof out->in_charge);
@@ -106,6 +107,14 @@ bool outlook_knows(const struct cluster *c, const char *id)
 bool outlook_has_keys(const struct cluster *c)
 {
     return cluster_has_keys(c);
+}
+
+bool outlook_is_only_replica(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (c->nodes[i]->master == c->myself->master && answers(c, c->nodes[i]) && c->nodes[i]->repl_offset > 0)
+            return false;
+    return c->myself->master != NULL;
 }
 
 /* A replica in its full sync counts here, because it reports itself as not ready. */

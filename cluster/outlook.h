@@ -14,7 +14,8 @@ struct outlook {
     uint64_t resets;   /* how often CLUSTER RESET has run since the start */
     uint64_t digest;   /* changes with the members, and with their roles, slots and health */
 
-    bool is_alone; /* it knows no other node, and is meeting none */
+    bool is_alone;   /* it knows no other node, and is meeting none */
+    bool is_meeting; /* a node that answers has not confirmed a MEET yet */
     bool knows_slots;
     bool has_joined;  /* it has slots, or a master with slots connects to it */
     bool misses_node; /* a member does not answer */
@@ -33,6 +34,9 @@ bool outlook_has_majority(const struct cluster *c);
 
 bool outlook_knows(const struct cluster *c, const char *id);
 bool outlook_has_keys(const struct cluster *c);
+
+/* Whether this node is a replica, and no other replica of its master answers and has data. */
+bool outlook_is_only_replica(const struct cluster *c);
 
 /* Why this node does not fill its place in the cluster, or NULL. `copies` is the wanted number; 0 stands for what most shards have. */
 const char *outlook_why_not_ready(const struct cluster *c, unsigned copies);

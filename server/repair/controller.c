@@ -197,7 +197,10 @@ static enum err take_step(struct controller *c, const struct census *census, con
         log_event(LOG_NOTICE, "self_repair_step_done kind=%s", kind);
         c->announced[0] = '\0';
         task_hurry(c->task);
-    } else if (e != ERR_AGAIN && e != ERR_CLOSED) {
+    } else if (e == ERR_CLOSED) {
+        log_event(LOG_NOTICE, "self_repair_step_interrupted kind=%s", kind);
+        c->announced[0] = '\0';
+    } else if (e != ERR_AGAIN) {
         atomic_fetch_add(&c->task->failures, 1);
         log_event(LOG_WARNING, "self_repair_step_failed kind=%s error=\"%s\"", kind, err_text());
     }
@@ -220,12 +223,12 @@ static void rest(struct controller *c, const struct census *census)
 }
 
 /* Whether the node is a failed master that has no replica to take over. */
-static bool was_last_copy(const struct inventory *inventory, size_t node)
+static bool was_last_copy(const struct census *c, size_t node)
 {
-    if (node == INVENTORY_NONE || !inventory->nodes[node].failed || inventory_slot_count(inventory, node) == 0)
+    if (node == INVENTORY_NONE || !c->nodes[node].row.is_failed || c->nodes[node].row.slot_count == 0)
         return false;
-    for (size_t i = 0; i < inventory->count; i++)
-        if (inventory->nodes[i].master == node && inventory->nodes[i].up)
+    for (size_t i = 0; i < c->count; i++)
+        if (c->nodes[i].row.shard == c->nodes[node].row.shard && c->nodes[i].answered)
             return false;
     return true;
 }
@@ -243,7 +246,7 @@ static enum err advance(struct controller *c, struct census *census)
     else if (step.kind == PLAN_DONE)
         rest(c, census);
     else
-        e = err_set(step.kind == PLAN_WAIT && !was_last_copy(&census->inventory, step.node) ? ERR_AGAIN : ERR_INVALID, "%s", step.text);
+        e = err_set(step.kind == PLAN_WAIT && !was_last_copy(census, step.node) ? ERR_AGAIN : ERR_INVALID, "%s", step.text);
     plan_step_fini(&step);
     return e;
 }

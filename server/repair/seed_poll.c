@@ -90,6 +90,7 @@ static enum err read_seed(const struct admin *a, const struct net_call *call, st
         info_text_copy(s->id, sizeof s->id, info_text_field(info, "node_id"));
         s->bus_port = (uint16_t)info_text_number(info, "cluster_bus_port");
         s->has_joined = info_text_is(info, "cluster_joined", "1");
+        s->repairs = info_text_field(info, "self_repair_in_charge").size > 0 && info_text_is(info, "self_repair_paused", "0");
     }
     return s->id[0] != '\0' && s->bus_port != 0 ? OK : err_set(ERR_PROTOCOL, "%s does not name itself", NET_ENDPOINT_TEXT(&s->address));
 }

@@ -15,6 +15,7 @@ struct seed {
     uint16_t bus_port;
     char id[NODE_TABLE_ID_SIZE];
     bool has_joined; /* its cluster has slots, and has not forgotten it */
+    bool repairs;    /* a master is in charge of self-repair, which is not paused */
     struct node_table members;
 };
 

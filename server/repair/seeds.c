@@ -98,6 +98,15 @@ static void join(struct search *s)
     chosen->members = (struct node_table){0};
 }
 
+/* The bus does not tell a forgotten node about a pause or its end. */
+static bool cluster_repairs(const struct search *s)
+{
+    for (size_t i = 0; i < s->poll.count; i++)
+        if (s->poll.seeds[i].has_joined && !s->poll.seeds[i].repairs)
+            return false;
+    return config_bool(node_config(s->task->node), "cluster-repair");
+}
+
 /* Rule 4. A new ID keeps what other nodes still remember of the old one from applying to it. */
 static void start_again(struct search *s, struct cluster *core, const struct outlook *o)
 {
@@ -108,10 +117,12 @@ static void start_again(struct search *s, struct cluster *core, const struct out
     struct cluster_reply reply;
     struct buf text = {0};
 
-    if (!config_bool(node_config(s->task->node), "cluster-repair") || o->is_paused || o->is_held)
+    if (!cluster_repairs(s))
         refusal = "self-repair is off or paused";
     else if (!o->has_majority)
         refusal = "it reaches no majority of the masters";
+    else if (outlook_has_keys(core) && outlook_is_only_replica(core))
+        refusal = "its master has no other replica";
     else if (refusal == NULL && moves_refuse(node_moves(s->task->node), &reset, moving))
         refusal = moving;
     if (refusal == NULL) {
@@ -138,7 +149,7 @@ static bool knows_a_master(const struct cluster *core, const struct node_table *
 /* Rule 3. A node that has just joined is not listed everywhere either, so it takes a while to count as forgotten. */
 static void rejoin(struct search *s, struct cluster *core, const struct outlook *o)
 {
-    const msec_t patience_ms = FORGOTTEN_TIMEOUTS * config_int(node_config(s->task->node), "cluster-node-timeout");
+    const msec_t timeout_ms = config_int(node_config(s->task->node), "cluster-node-timeout");
     const struct seed *stranger = NULL;
     bool is_unlisted = false;
 
@@ -146,13 +157,13 @@ static void rejoin(struct search *s, struct cluster *core, const struct outlook 
         if (node_table_find(&seed->members, o->id) != NULL)
             contact(s, CLUSTER_CMD_LOCATE, seed);
         else if (seed->has_joined && knows_a_master(core, &seed->members))
-            is_unlisted = !o->has_joined;
+            is_unlisted = !o->has_joined && !o->is_meeting;
         else if (seed->has_joined)
             stranger = seed;
     }
     if (!is_unlisted || s->forgotten_ms == 0)
         s->forgotten_ms = is_unlisted ? clock_steady_ms() : 0;
-    if (is_unlisted && clock_steady_ms() - s->forgotten_ms > patience_ms)
+    if (is_unlisted && (clock_steady_ms() - s->forgotten_ms) / FORGOTTEN_TIMEOUTS > timeout_ms)
         start_again(s, core, o);
     else if (stranger != NULL && (o->knows_slots || o->is_alone))
         task_report(s->task, "refused", "%s belongs to another cluster, and this node is not empty.",

@@ -83,15 +83,15 @@ def _() -> None:
         expect_keys(nodes, 2)
         shares = [sum(shard[1][1::2]) - sum(shard[1][::2]) + len(shard[1]) // 2 for shard in must(leader, "CLUSTER", "SHARDS")]
         true(len(shares) == 3 and min(shares) > 4000, f"the slots are spread: {shares}")
-        events = str([node.info("events") for node in nodes])
-        equal(set(re.findall(r"self_repair_step kind=(\w+)", events)) - {"failover"}, {"replicate", "remove", "move"})
+        equal(set(re.findall(r"self_repair_step kind=(\w+)", "".join(map(log_of, nodes)))), {"replicate", "remove", "move"})
+        true(any("self_repair_step kind=move" in str(node.info("events")) for node in nodes), "the console gets the steps")
 
         expect(nodes, lambda: all(node.readiness() == "ready" for node in nodes), "all nodes are ready")
         equal(leader.stop(), 0)
         true("shutdown_failover_done" in log_of(leader), "the master has handed over")
 
 
-@test("a pause outlasts restarts and the node in charge, a spare waits for its time, and the replaced master returns as a spare", seconds=400)
+@test("a pause outlasts restarts and the node in charge, a spare waits its time, and the replaced master returns empty", seconds=400)
 def _() -> None:
     with pods(cluster_repair="yes") as p:
         nodes = [p.add() for _ in range(7)]
@@ -120,7 +120,11 @@ def _() -> None:
         configure(rest, "cluster-repair-replace-after", 3000)
         expect_shards(rest, 2, 2, 2)
 
+        must(spare, "CLUSTER", "REPAIR", "PAUSE")
         leader.start()
+        expect_state([leader], "seeds", "removed", "paused")
+        equal((must(leader, "DBSIZE") > 0, leader.readiness()), (True, "not joined"))
+        must(spare, "CLUSTER", "REPAIR", "RESUME")
         expect_shards(nodes, 2, 2, 2)
         true(is_empty_master(leader) and id_of(leader) != former_id, "it has joined as a new node")
         expect_keys(nodes, 2)
@@ -153,7 +157,7 @@ def _() -> None:
 def _() -> None:
     cairn_only()
     with Network(8) as net:
-        nodes = net.servers(cluster_repair="yes", cluster_repair_spares=2, cluster_node_timeout=1500, workers=1, repl_diskless_sync_delay=0)
+        nodes = net.servers(cluster_repair="yes", cluster_repair_spares=2, workers=1, repl_diskless_sync_delay=0)
         for node in nodes:
             node.options["cluster_seeds"] = " ".join(seed.address for seed in nodes)
             node.start()

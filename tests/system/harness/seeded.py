@@ -43,7 +43,7 @@ class Pods:
 
     def __init__(self, hosts: Hosts, options: dict[str, Any]) -> None:
         self.hosts, self.port, self.addresses = hosts, free_port(), iter(range(11, 99))
-        self.options = {"cluster_seeds": SERVICE, "cluster_node_timeout": 1500, "workers": 1, "protected_mode": "no",
+        self.options = {"cluster_seeds": SERVICE, "cluster_node_timeout": 3000, "workers": 1, "protected_mode": "no",
                         "repl_diskless_sync_delay": 0, "metrics_port": free_port(), **options}
         self.all: list[Pod] = []
 
