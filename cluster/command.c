@@ -22,6 +22,7 @@
 #include "cluster/placement/spread.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
+#include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
 
@@ -308,6 +309,20 @@ static void locate(struct cluster *c, struct words w)
     action_log(c, LOG_NOTICE, "seeds_located node=%.40s address=%s", n->id, ip);
 }
 
+/* A synchronous master steps down only at the word of its witnesses, and they do not answer a node that they have forgotten. */
+static void yield(struct cluster *c, struct words w)
+{
+    struct node *n = w.count == 1 ? node_find_slice(c, w.at[0]) : NULL;
+
+    if (n == NULL || !node_is_voter(c->myself) || !sync_role_is_rival(c, n) || !round_reaches(c, n)) {
+        command_error(c, "That node has not replaced this one");
+        return;
+    }
+    action_log(c, LOG_WARNING, "The cluster has forgotten this master. Following its successor %.40s", n->id);
+    role_follow(c, n);
+    command_done(c);
+}
+
 static void repair(struct cluster *c, struct words w)
 {
     const bool holds = w.count == 2 && slice_is(w.at[0], "hold");
@@ -383,6 +398,9 @@ void command_run(struct cluster *c, const struct cluster_command *command)
         break;
     case CLUSTER_CMD_LOCATE:
         locate(c, w);
+        break;
+    case CLUSTER_CMD_YIELD:
+        yield(c, w);
         break;
     }
 }

@@ -12,7 +12,6 @@
 #include "cluster/failover/standing.h"
 #include "cluster/placement/repair_pause.h"
 #include "cluster/placement/risk.h"
-#include "cluster/sync/round.h"
 #include "cluster/sync/sync_shard.h"
 
 static bool answers(const struct cluster *c, const struct node *n)
@@ -20,22 +19,43 @@ static bool answers(const struct cluster *c, const struct node *n)
     return n == c->myself || (!node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE) && n->out != NULL && n->out->pongs > 0);
 }
 
-bool outlook_has_majority(const struct cluster *c)
+/* Rule 2. A link that was silent long before ours was renewed may have been closed unnoticed, during a partition. */
+static bool connects_to_me(const struct cluster *c, const struct node *n)
 {
-    unsigned reached = 0;
-
-    for (size_t i = 0; i < c->node_count; i++)
-        reached += node_is_voter(c->nodes[i]) && answers(c, c->nodes[i]);
-    return reached >= node_quorum(c) && !(sync_is_active(c) && round_is_hopeless(c, &c->sync->own->record));
+    return n->in != NULL && (n->out == NULL || n->out->created - n->in->data_received <= c->config.node_timeout_ms);
 }
 
-/* Rule 2. */
+static bool accepts_me(const struct cluster *c, const struct node *n)
+{
+    return n != NULL && answers(c, n) && (n == c->myself || connects_to_me(c, n));
+}
+
+bool outlook_has_majority(const struct cluster *c)
+{
+    const struct sync_record *record = sync_is_active(c) ? &c->sync->own->record : NULL;
+    unsigned voters = 0, witnesses = 0;
+
+    for (size_t i = 0; i < c->node_count; i++)
+        voters += node_is_voter(c->nodes[i]) && accepts_me(c, c->nodes[i]);
+    for (unsigned i = 0; record != NULL && i < record->witness_count; i++)
+        witnesses += accepts_me(c, node_find(c, record->witnesses[i]));
+    return voters >= node_quorum(c) && (record == NULL || 2 * witnesses > record->witness_count);
+}
+
+/* A forgotten master may still believe in its slots. Then most of the nodes that answer it have long failed to connect in return. */
 static bool has_joined(const struct cluster *c)
 {
-    for (size_t i = 0; i < c->node_count; i++)
-        if (node_is_voter(c->nodes[i]) && (c->nodes[i] == c->myself || c->nodes[i]->in != NULL))
-            return true;
-    return false;
+    bool is_known_to_voter = node_is_voter(c->myself);
+    unsigned accepting = 0, ignoring = 0;
+
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        is_known_to_voter |= node_is_voter(n) && connects_to_me(c, n);
+        accepting += accepts_me(c, n);
+        ignoring += answers(c, n) && !connects_to_me(c, n) && c->now - n->out->created > c->config.node_timeout_ms;
+    }
+    return is_known_to_voter && (ignoring <= accepting || outlook_has_majority(c));
 }
 
 static bool may_be_in_charge(const struct node *n)
@@ -146,9 +166,9 @@ const char *outlook_why_not_ready(const struct cluster *c, unsigned copies)
     const struct node *me = c->myself;
 
     if (node_is_voter(me))
-        return cluster_data_lost(c) ? "data lost" : NULL;
+        return cluster_data_lost(c) ? "data lost" : has_joined(c) ? NULL : "not joined";
     if (me->master != NULL && node_is_voter(me->master)) /* the last copy stays ready while its master is away */
-        return answers(c, me->master) && me->master->in == NULL ? "not joined" : NULL;
+        return answers(c, me->master) && !connects_to_me(c, me->master) ? "not joined" : NULL;
     if (!has_joined(c))
         return "not joined";
     return c->assigned_count < SLOTS || shard_lacks_copy(c, copies) ? "needed as a copy" : NULL;

@@ -17,7 +17,7 @@ struct outlook {
     bool is_alone;   /* it knows no other node, and is meeting none */
     bool is_meeting; /* a node that answers has not confirmed a MEET yet */
     bool knows_slots;
-    bool has_joined;  /* it has slots, or a master with slots connects to it */
+    bool has_joined;  /* it belongs to a cluster with slots, which has not forgotten it */
     bool misses_node; /* a member does not answer */
     unsigned copies;  /* the median number of nodes in a shard */
 
@@ -29,7 +29,7 @@ struct outlook {
 /* It takes time in proportion to the number of nodes. */
 void outlook_get(const struct cluster *c, struct outlook *out);
 
-/* This node reaches most masters with slots and, in a synchronous shard, most of its witnesses. */
+/* Most masters with slots and, in a synchronous shard, most of its witnesses answer this node and know it. */
 bool outlook_has_majority(const struct cluster *c);
 
 bool outlook_knows(const struct cluster *c, const char *id);

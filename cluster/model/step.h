@@ -182,6 +182,7 @@ enum cluster_command_type {
     CLUSTER_CMD_FAILOVER,
     CLUSTER_CMD_REPAIR,
     CLUSTER_CMD_LOCATE, /* id ip port bus-port: a seed has shown where a member is now. No client can send it. */
+    CLUSTER_CMD_YIELD,  /* id: likewise, a seed has shown that this master is forgotten, and that that node has slots */
 };
 
 /* The words behind `CLUSTER <subcommand>`, parsed and checked by the core so that the error texts stand once. */

@@ -27,7 +27,7 @@ static void self_repair(struct scrape *s)
 }
 
 const struct metric metrics_repair[] = {
-    {"cairn_cluster_joined", METRIC_GAUGE, "cluster_joined", 1, NULL, "1 if this node has slots, or a master with slots connects to it."},
+    {"cairn_cluster_joined", METRIC_GAUGE, "cluster_joined", 1, NULL, "1 if this node belongs to a cluster with slots that knows it."},
     {"cairn_seeds_info", METRIC_GAUGE, NULL, 1, seeds, "Always 1. The labels give the state of joining through seeds, and its reason."},
     {"cairn_self_repair_info", METRIC_GAUGE, NULL, 1, self_repair, "Always 1. The labels give the state of self-repair, and its reason."},
     {"cairn_self_repair_paused", METRIC_GAUGE, "self_repair_paused", 1, NULL, "1 while an operator has paused self-repair."},

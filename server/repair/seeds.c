@@ -69,10 +69,20 @@ static void report_no_cluster(struct search *s)
                 s->poll.problem);
 }
 
+/* A forgotten node takes a while to notice, and joining through it would bring it back. */
+static bool is_listed_by_all(const struct seed_poll *p, const struct seed *seed)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (p->seeds[i].has_joined && node_table_find(&p->seeds[i].members, seed->id) == NULL)
+            return false;
+    return true;
+}
+
 /* Rules 1 and 2. The choice among the seeds varies, in case the bus port of one is unreachable. */
 static void join(struct search *s)
 {
     const size_t first = (size_t)clock_steady_ms();
+    const struct node_table *cluster = s->met.count > 0 ? &s->met : NULL;
     struct seed *chosen = NULL;
 
     for (size_t i = 0; i < s->poll.count; i++) {
@@ -80,9 +90,11 @@ static void join(struct search *s)
 
         if (!seed->has_joined)
             continue;
-        if (chosen == NULL)
+        if (cluster == NULL)
+            cluster = &seed->members;
+        if (is_listed_by_all(&s->poll, seed))
             chosen = seed;
-        if (!share_a_master(&seed->members, s->met.count > 0 ? &s->met : &chosen->members)) {
+        if (!share_a_master(&seed->members, cluster)) {
             task_report(s->task, "refused", "The seeds belong to different clusters. Correct cluster-seeds.");
             return;
         }
@@ -107,8 +119,23 @@ static bool cluster_repairs(const struct search *s)
     return config_bool(node_config(s->task->node), "cluster-repair");
 }
 
+/* The core accepts only a master of this node's own shard. */
+static void yield_to_successor(const struct search *s, const struct node_table *members)
+{
+    struct cluster_reply reply;
+    struct buf text = {0};
+
+    for (size_t i = 0; i < members->count; i++) {
+        const struct slice id = slice_str(members->rows[i].id);
+
+        if (members->rows[i].slot_count > 0)
+            run_command(s, &(struct cluster_command){.type = CLUSTER_CMD_YIELD, .argc = 1, .argv = &id}, &reply, &text);
+    }
+    buf_free(&text);
+}
+
 /* Rule 4. A new ID keeps what other nodes still remember of the old one from applying to it. */
-static void start_again(struct search *s, struct cluster *core, const struct outlook *o)
+static void start_again(struct search *s, struct cluster *core, const struct outlook *o, const struct seed *member)
 {
     const struct slice hard = SLICE_LITERAL("HARD");
     const struct cluster_command reset = {.type = CLUSTER_CMD_RESET, .argc = 1, .argv = &hard};
@@ -119,8 +146,6 @@ static void start_again(struct search *s, struct cluster *core, const struct out
 
     if (!cluster_repairs(s))
         refusal = "self-repair is off or paused";
-    else if (!o->has_majority)
-        refusal = "it reaches no majority of the masters";
     else if (outlook_has_keys(core) && outlook_is_only_replica(core))
         refusal = "its master has no other replica";
     else if (refusal == NULL && moves_refuse(node_moves(s->task->node), &reset, moving))
@@ -131,6 +156,7 @@ static void start_again(struct search *s, struct cluster *core, const struct out
     }
     if (refusal != NULL) {
         task_report(s->task, "removed", "The cluster has forgotten this node. It keeps its data, because %s.", refusal);
+        yield_to_successor(s, &member->members);
     } else {
         log_event(LOG_WARNING, "seeds_reset former_id=%s: the cluster has forgotten this node, so it joins as a new one", o->id);
         s->resets++;
@@ -150,21 +176,22 @@ static bool knows_a_master(const struct cluster *core, const struct node_table *
 static void rejoin(struct search *s, struct cluster *core, const struct outlook *o)
 {
     const msec_t timeout_ms = config_int(node_config(s->task->node), "cluster-node-timeout");
-    const struct seed *stranger = NULL;
-    bool is_unlisted = false;
+    const struct seed *stranger = NULL, *unaware = NULL;
+    bool is_unlisted;
 
     for (const struct seed *seed = s->poll.seeds; seed < s->poll.seeds + s->poll.count; seed++) {
         if (node_table_find(&seed->members, o->id) != NULL)
             contact(s, CLUSTER_CMD_LOCATE, seed);
         else if (seed->has_joined && knows_a_master(core, &seed->members))
-            is_unlisted = !o->has_joined && !o->is_meeting;
+            unaware = seed;
         else if (seed->has_joined)
             stranger = seed;
     }
+    is_unlisted = unaware != NULL && !o->has_joined && !o->is_meeting;
     if (!is_unlisted || s->forgotten_ms == 0)
         s->forgotten_ms = is_unlisted ? clock_steady_ms() : 0;
     if (is_unlisted && (clock_steady_ms() - s->forgotten_ms) / FORGOTTEN_TIMEOUTS > timeout_ms)
-        start_again(s, core, o);
+        start_again(s, core, o, unaware);
     else if (stranger != NULL && (o->knows_slots || o->is_alone))
         task_report(s->task, "refused", "%s belongs to another cluster, and this node is not empty.",
                     NET_ENDPOINT_TEXT(&stranger->address));

@@ -153,26 +153,47 @@ def _() -> None:
         expect_keys(nodes, 2)
 
 
+def can_fail_over_without(master: Server, spare: Server) -> bool:
+    info = master.info("cluster")
+    witnesses = info["sync_witness_ids"].split(",")
+    return bool(info["single_point_of_failure"] == "0" and (len(witnesses) >= 5 or id_of(spare) not in witnesses))
+
+
+def replace_across_partition(net: Network, shards: int, copies: int, **options: str) -> list[Server]:
+    """The node in charge is cut off together with one of two spares. Both are forgotten, and return as new spares."""
+    cairn_only()
+    nodes: list[Server] = net.servers(cluster_repair="yes", cluster_repair_copies=copies, cluster_repair_spares=2, workers=1,
+                                      repl_diskless_sync_delay=0, **options)
+    for node in nodes:
+        node.options["cluster_seeds"] = " ".join(seed.address for seed in nodes)
+        node.start()
+    found(nodes, shards, copies)
+    leader = in_charge(nodes)
+    minority = [leader, min(filter(is_empty_master, nodes), key=lambda spare: not can_fail_over_without(leader, spare))]
+    expect(nodes, lambda: can_fail_over_without(*minority), "the other side can elect a master")
+    majority, members, steps = without(nodes, *minority), set(map(id_of, nodes)), log_of(minority[0]).count("self_repair_step ")
+    configure(nodes, "cluster-repair-replace-after", 0)
+    net.partition(majority, minority)
+    expect_shards(majority, *[copies] * shards)
+    expect_state(minority[:1], "self_repair", "waiting", "no majority")
+    equal((set(rows_of(minority[0])), is_empty_master(minority[1])), (members, True), "the minority has changed nothing")
+    net.heal()
+    expect_shards(nodes, *[copies] * shards)
+    expect_keys(nodes, copies)
+    equal(log_of(minority[0]).count("self_repair_step "), steps, "the forgotten master has begun no step")
+    return nodes
+
+
+@test("the only master of a synchronous cluster is no majority by itself, and steps down when it has been forgotten", seconds=400)
+def _() -> None:
+    with Network(5) as net:
+        replace_across_partition(net, shards=1, copies=3, sync_replication="yes")
+
+
 @test("the minority of a partition does nothing, and two nodes in charge lose no key", seconds=400)
 def _() -> None:
-    cairn_only()
     with Network(8) as net:
-        nodes = net.servers(cluster_repair="yes", cluster_repair_spares=2, workers=1, repl_diskless_sync_delay=0)
-        for node in nodes:
-            node.options["cluster_seeds"] = " ".join(seed.address for seed in nodes)
-            node.start()
-        found(nodes, 3)
-        minority = [in_charge(nodes), next(filter(is_empty_master, nodes))]
-        majority, members = without(nodes, *minority), set(map(id_of, nodes))
-        configure(nodes, "cluster-repair-replace-after", 0)
-        net.partition(majority, minority)
-        expect_shards(majority, 2, 2, 2)
-        expect_everywhere(minority, "waiting", "no majority")
-        equal((set(rows_of(minority[0])), is_empty_master(minority[1])), (members, True), "the minority has changed nothing")
-        net.heal()
-        expect_shards(nodes, 2, 2, 2)
-        expect_keys(nodes, 2)
-
+        nodes = replace_across_partition(net, shards=3, copies=2)
         first, second, third = sorted((node for node in nodes if rows_of(node)[id_of(node)][8:]), key=id_of)
         victim, = replicas_of(third, nodes)
         rest = without(nodes, victim)

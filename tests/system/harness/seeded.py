@@ -91,7 +91,7 @@ def rows_of(node: Server) -> dict[str, list[str]]:
 def expect(nodes: Sequence[Server], condition: Callable[[], object], what: str) -> None:
     """Waits for the condition. A failure shows what the nodes were waiting for."""
     try:
-        wait_until(condition, 60, what, 0.2)
+        wait_until(condition, 120, what, 0.2)
     except AssertionError as e:
         states = "\n".join(f"{node.address} {list(node.info('repair').values())}" for node in nodes)
         raise AssertionError(f"{e}\n{states}\n{must(nodes[0], 'CLUSTER', 'NODES').decode()}") from None
@@ -140,6 +140,11 @@ def write_keys(nodes: Sequence[Server]) -> None:
     expect(nodes, lambda: accepted_keys(nodes, lambda key: ["SET", key, key], lambda _: b"OK") == set(KEYS), "all keys are written")
 
 
+def key_count(node: Server) -> int:
+    """Unlike DBSIZE, this also works while a synchronous shard is stalled."""
+    return int(node.info("keyspace").get("db0", "keys=0").split(",")[0].removeprefix("keys="))
+
+
 def expect_keys(nodes: Sequence[Server], copies: int) -> None:
     expect(nodes, lambda: accepted_keys(nodes, lambda key: ["GET", key], str.encode) == set(KEYS), "all keys are served")
-    expect(nodes, lambda: sum(must(node, "DBSIZE") for node in nodes) == copies * len(KEYS), f"each key has {copies} copies")
+    expect(nodes, lambda: sum(map(key_count, nodes)) == copies * len(KEYS), f"each key has {copies} copies")

@@ -107,6 +107,20 @@ START_TEST(outlook__the_lowest_reachable_master_with_the_directive_is_in_charge)
 }
 END_TEST
 
+START_TEST(outlook__inbound_links_from_before_a_partition_give_no_majority)
+{
+    struct town t;
+
+    scene_open_town(&t);
+    ck_assert(look(&t.l).has_majority);
+    lab_node(&t.l, t.c)->in->data_received = lab_node(&t.l, t.d)->in->data_received = LAB_START - 2 * (msec_t)LAB_TIMEOUT_MS;
+    ck_assert(!look(&t.l).has_majority);
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert(look(&t.l).has_majority);
+    lab_close(&t.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("repair_pause");
@@ -116,5 +130,6 @@ int main(void)
     tcase_add_test(tests, hold__is_neither_shortened_by_a_command_nor_prolonged_by_its_echo);
     tcase_add_test(tests, repair__refuses_malformed_commands);
     tcase_add_test(tests, outlook__the_lowest_reachable_master_with_the_directive_is_in_charge);
+    tcase_add_test(tests, outlook__inbound_links_from_before_a_partition_give_no_majority);
     return suite_run("repair_pause", tests);
 }
