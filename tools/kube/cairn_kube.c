@@ -36,6 +36,7 @@ static const struct option_row rows[] = {
     {"--pods", NULL, OPTION_NUMBER, &options.pods, "N", "the wanted number of pods"},
     {"--shards", NULL, OPTION_NUMBER, &options.shards, "N", "the wanted number of shards of a cluster"},
     {"--copies", NULL, OPTION_NUMBER, &options.copies, "N", "the wanted number of copies of each shard"},
+    {"--force", NULL, OPTION_FLAG, &options.force, NULL, "accept steps that leave fewer zones or stop a shard, but lose no data"},
     {"--timeout", NULL, OPTION_SECONDS, &options.timeout_ms, "SECONDS", "fail after this long without progress"},
     {"--help", NULL, OPTION_FLAG, &wants_help, NULL, "print this help"},
     {"--version", NULL, OPTION_FLAG, &wants_version, NULL, "print the version"},

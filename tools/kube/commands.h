@@ -18,6 +18,7 @@ struct kube_options {
     /* prepare and apply */
     const char *name, *namespace, *domain;
     long pods, shards, copies;
+    bool force;
     msec_t timeout_ms;
     struct link_options link;
     char **restore; /* the command that fills a new installation, or NULL */

@@ -59,13 +59,20 @@ static enum err shape_group(struct release *r)
 
 /* ---- A cluster ---- */
 
+static unsigned count_spares(const struct kube_options *o)
+{
+    return (unsigned)(o->pods - o->shards * o->copies);
+}
+
 static enum err aim(void *context, const struct census *c, struct plan_goal *goal)
 {
     struct release *r = context;
 
     TRY(release_refresh(r));
+    goal->accepts_risk = r->options->force;
     goal->shards = (unsigned)r->options->shards;
     goal->copies = (unsigned)r->options->copies;
+    goal->spares = count_spares(r->options);
     for (size_t i = 0; i < r->wanted; i++) {
         const struct census_node *pod = &c->nodes[c->candidates[i]];
 
@@ -94,7 +101,7 @@ static enum err instruct_self_repair(const struct release *r, size_t pod_count)
     char copies[NUMBER_SIZE], spares[NUMBER_SIZE];
 
     snprintf(copies, sizeof copies, "%ld", o->copies);
-    snprintf(spares, sizeof spares, "%ld", o->pods - o->shards * o->copies);
+    snprintf(spares, sizeof spares, "%u", count_spares(o));
     return release_send(r, pod_count, NET_WORDS("CONFIG", "SET", "cluster-repair-copies", copies, "cluster-repair-spares", spares));
 }
 

@@ -22,8 +22,8 @@ def check_cluster(r: Release, shards: int, copies: int, spares: int = 0) -> None
 
     def is_laid_out() -> bool:
         rows = [line.split() for line in r.ask(r.pods()[0], "CLUSTER", "NODES").decode().splitlines()]
-        spread = [len({zones.get(row[0]) for row in rows if master[0] in (row[0], row[3])}) for master in rows if len(master) > 8]
-        return {row[0] for row in rows} == set(zones) and spread == [copies] * shards
+        spread = [[zones.get(row[0]) for row in rows if master[0] in (row[0], row[3])] for master in rows if len(master) > 8]
+        return {row[0] for row in rows} == set(zones) and [(len(s), len(set(s))) for s in spread] == [(copies, copies)] * shards
 
     wait_until(is_laid_out, what=f"{shards} shards in {copies} zones each", step=1)
 
@@ -98,9 +98,11 @@ def _() -> None:
             equal(r.helm("rollback", "--wait", "--wait-for-jobs")[0], 0)
             check_cluster(r, 3, 2)
             equal(r.pods(), first, "scaling restarts no pod")
-            # The new pods find the volumes of removed nodes, and join while others still have the old password.
+            # The new pods join while the others still have the old password, and one finds the volume of a removed node.
+            kubectl(k, "delete", "pvc", "data-db-7", "data-db-8", "data-db-9")
             upgrade_image(r, "next", cluster={"shards": 3, "copies": 3}, auth={"password": "changed"})
             check_cluster(r, 3, 3)
+            r.upgrade(cluster={"shards": 3, "copies": 2})
             r.upgrade(cluster={"shards": 3, "copies": 2, "spares": 1})
             check_cluster(r, 3, 2, spares=1)
             before = r.pods()
@@ -144,6 +146,7 @@ def _() -> None:
             equal(len(r.pods()), 5, "no pod is deleted while one that should stay is down")
             k.down = set()
             r.upgrade(group={"nodes": 3})
+            r.wait_ready(3)
             equal(r.info(r.master(), "group")["group_nodes"], "3")
             wait_until(lambda: all(r.info(pod, "tls")["tls_server_cert_serial"] != serial for pod in r.pods()), SECONDS, "the renewal", 2)
             lose_zone(r, writer)

@@ -201,7 +201,7 @@ def _() -> None:
     chart = yaml.safe_load(manual.text_of("tools/deploy/helm/cairn/Chart.yaml"))
     equal([chart["version"], chart["appVersion"]], [version()] * 2, "the Helm chart")
     for page in ("docs/install.md", "docs/kubernetes.md", "Dockerfile", "tools/deploy/kubernetes/cairn.yml"):
-        equal(set(re.findall(r"\bcairn:\d[\d.]*\d", manual.text_of(page))), {image}, page)
+        equal(set(re.findall(r"(?<!\.)\bcairn:\d[\d.]*\d", manual.text_of(page))), {image}, page)
 
 
 @test("the changelog begins with this version")

@@ -8,6 +8,7 @@ cluster:
   copies: 2             # of each shard, including its master
   spares: 0             # further pods, which replace a copy that stays away
   synchronous: true     # acknowledge a write only when the replicas have it
+  force: false          # scale even if a shard is left in fewer zones, or stops for a while
 
 group:
   nodes: 3
@@ -34,7 +35,7 @@ tls:
 
 zones:
   label: ""             # the node label that names a zone; by default it is chosen at the installation
-  required: true        # a pod rather waits than makes the spread uneven
+  required: false       # true leaves a pod pending if it would make the spread uneven
   clusterRole: true     # false if an administrator lets the service account read nodes
 
 persistence:
@@ -103,7 +104,7 @@ podLabels: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
-affinity: {}            # replaces the preference for different machines
+affinity: {}            # replaces the preference for different zones and machines
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 999

@@ -26,6 +26,9 @@ template:
           {{- if eq .Values.mode "cluster" }}
           - --shards={{ .Values.cluster.shards }}
           - --copies={{ .Values.cluster.copies }}
+          {{- if .Values.cluster.force }}
+          - --force
+          {{- end }}
           {{- end }}
           - --timeout={{ .Values.jobs.timeoutSeconds }}
           {{- include "cairn.loginOptions" . | nindent 10 }}

@@ -36,10 +36,12 @@ spec:
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
+            {{- range $label, $weight := dict "kubernetes.io/hostname" 30 $zoneLabel 100 }}
+            - weight: {{ $weight }}
               podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
+                topologyKey: {{ quote $label }}
                 labelSelector: {matchLabels: {{ toJson $selector }}}
+            {{- end }}
       {{- end }}
       initContainers:
         - name: configure
