@@ -63,7 +63,9 @@ def put_secret(k: Kubelet, name: str, data: dict[str, str]) -> str:
 
 def shared_claim(k: Kubelet, name: str) -> str:
     spec = {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}
-    k.api.call("POST", CORE + "/persistentvolumeclaims", {"metadata": {"name": name}, "spec": spec})
+    metadata = {"name": name, "annotations": {"volume.kubernetes.io/selected-node": "a0"}}      # it is provisioned without a pod
+    k.api.call("POST", CORE + "/persistentvolumeclaims", {"metadata": metadata, "spec": spec})
+    wait_until(lambda: k.claims.objects.get(name, {}).get("status", {}).get("phase") == "Bound", SECONDS, "the claim is bound")
     return name
 
 

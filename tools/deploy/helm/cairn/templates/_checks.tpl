@@ -58,6 +58,13 @@ group.witnesses: {{ .Values.group.witnesses | quote }}
   {{- end -}}
 {{- end -}}
 
+{{- if and $v.backup.archive $v.backup.existingClaim (ne $v.mode "single") -}}
+  {{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace $v.backup.existingClaim -}}
+  {{- if and $claim (not (has "ReadWriteMany" (dig "status" "accessModes" list $claim))) -}}
+    {{- fail "with backup.archive, backup.existingClaim must be bound and ReadWriteMany, or all pods would run on one machine" -}}
+  {{- end -}}
+{{- end -}}
+
 {{- $own := list
   "(tls-)?(proxy-|sentinel-)?port|bind|dir|daemonize|include|(replica|slave)of|availability-zone|sync-replication"
   "requirepass|user|aclfile|(master|primary)(user|auth)|metrics-(enabled|port|bind|token|tls)|archive-(repository|key-file)"
