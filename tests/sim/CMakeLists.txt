@@ -8,6 +8,7 @@ target_sources(sim PRIVATE last_copy.c ${CMAKE_SOURCE_DIR}/server/replication/st
 target_sources(sim PRIVATE sync/zones.c)
 target_sources(sim PRIVATE sync/outbreak.c sync/sickness.c)
 target_sources(sim PRIVATE sync/grouping.c)
+target_sources(sim PRIVATE plan/model.c plan/planning.c plan/promises.c)
 target_link_libraries(sim PRIVATE cairn_cluster cairn_flags allocator)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/sim)
 # The runs of tests/run are listed in tests/driver/simulations.py. This one is a longer search, for changes to slot migration.

@@ -21,6 +21,7 @@
  *     sim --lost-election --seeds 1..99  a candidate loses and leaves its shard, and the next election needs every vote
  *     sim --last-claim --seeds 1..99  a master dies before its replica hears of its new epoch or slots
  *     sim --last-copy --seeds 1..99  nodes return empty and exchange their addresses; --plant takes the bits of last_copy.h
+ *     sim --planner --seeds 1..99   the planner creates, reshapes and repairs clusters; --plant 1 removes the guards of its steps
  *     sim --large [--nodes N] [--timeout MS]  1000 nodes: creation, traffic at rest, the loss of 100 masters, a partition
  */
 #include "creating.h"
@@ -32,6 +33,7 @@
 #include "lost_election.h"
 #include "moving.h"
 #include "outage.h"
+#include "plan/planning.h"
 #include "run.h"
 #include "sync/history.h"
 
@@ -44,7 +46,7 @@ struct arguments {
     char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
-    bool failover, moving, creating, large, last_claim, last_copy, lost_election, sync, new_masters, all_cells, group;
+    bool failover, moving, creating, large, last_claim, last_copy, lost_election, sync, new_masters, all_cells, group, planner;
     const struct plant *plant; /* of --sync */
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
     bool sick;                 /* of --sync */
@@ -73,7 +75,7 @@ static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating |\n"
                     "            --measure | --group | --large | --last-claim | --last-copy | --lost-election | --zones |\n"
-                    "            --lose minority|machine|zone]\n"
+                    "            --lose minority|machine|zone | --planner]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -131,6 +133,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->sync = a->group = true;
         else if (strcmp(argv[i], "--creating") == 0)
             a->creating = true;
+        else if (strcmp(argv[i], "--planner") == 0)
+            a->planner = true;
         else if (strcmp(argv[i], "--large") == 0)
             a->failover = a->large = true;
         else if (strcmp(argv[i], "--last-claim") == 0)
@@ -286,7 +290,7 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
         text = f.ok ? NULL : f.text;
         nodes = f.nodes;
     } else {
-        r = run(&ro);
+        r = a->planner ? planning_history(&ro) : run(&ro);
         t->moves += r.moves;
         t->votes += r.votes;
         t->steps += r.steps;
