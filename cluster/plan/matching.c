@@ -137,7 +137,7 @@ static bool exchange(struct draft *d, struct draft_shard *s)
         if (!may_move(d, n) || n->shard->placed_count < d->copies || !suits(s, n, d->spread_level))
             continue;
         matching_place(n, s);
-        if (take_unused(d, n->shard, d->spread_level))
+        if (take_unused(d, n->shard, count_beside(n->shard->placed, n, d->spread_level) > 0 ? TOPOLOGY_NODE : d->spread_level))
             return true;
         matching_place(n, n->shard);
     }
@@ -152,11 +152,12 @@ static bool can_receive(const struct draft_shard *s)
 /* The shards that a failed search has visited lead to no unused node, so they stay marked until a search succeeds. */
 static void fill_round(struct draft *d, unsigned having, enum topology_level apart)
 {
-    bool may_exchange = d->goal->shards != 0 && apart == d->spread_level && having == 1;
+    bool may_exchange = d->goal->shards != 0 && apart == d->spread_level;
 
     d->visit++;
     EACH_SHARD (s, d)
-        if (s->placed_count == having && can_receive(s) && (augment(d, s, apart) || (may_exchange && exchange(d, s))))
+        if (s->placed_count == having && can_receive(s) &&
+            (augment(d, s, apart) || (may_exchange && count_domains(d, s) == 1 && exchange(d, s))))
             d->visit++;
 }
 

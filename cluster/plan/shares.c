@@ -308,8 +308,8 @@ static void make_moves(struct shares *all)
         for (struct share *to = all->of; to < all->end && due > 0 && from->slot_count > 0; to++)
             if (to->load < to->wanted && to->slot_count == to->shard->slot_count)
                 due -= transfer(all, from, to, due < to->wanted - to->load ? due : to->wanted - to->load);
-        if (from->weight == 0 && from->slot_count > 0 && (rest = emptiest(all)) != NULL)
-            due -= transfer(all, from, rest, from->load);
+        while (from->weight == 0 && from->slot_count > 0 && (rest = emptiest(all)) != NULL)
+            due -= transfer(all, from, rest, all->load[from->slots[from->slot_count - 1]]);
         if (!all->by_load)
             order_slots(all, first_move, from->slots + from->slot_count);
     }
