@@ -34,6 +34,7 @@ RANGES = [
     ("a replica that has missed its master's last claim takes over all its slots", "--last-claim", 50, 500),
     ("nodes that return empty or exchange their addresses erase no last copy", "--last-copy", 50, 400),
     ("a simulated cluster survives one zone after another, and knows what it would not survive", "--sync --zones", 50, 200),
+    ("the planner's steps are safe and its jobs end, despite faults and a second planner", "--planner", 40, 400),
     ("simulated failovers under the rules for large clusters keep their promises", "--failover --nodes 36", 3, 15),
 ]
 JOB_SEEDS_MAX = 2500        # a longer range is divided, so that all cores can work on it
@@ -81,6 +82,7 @@ EXTENDED = [
     *_planted("--failover", 1200, [16, 32, 64, 128, 256, 512]),
     # Bug 2048 does no harm here, because a claim that is cut off stays unconfirmed and yields; test_claim.c has it.
     *_planted("--moving", 1200, [1024, 4096, 8192, 16384, 32768, 65536, 131072, 524288]),
+    *_planted("--planner", 2000, [1]),
     *_planted("--group", 2000, GROUP_PLANTS),
     *_planted("--last-copy", 2000, [1, 2, 4]),
     *_planted("--sync", 10000, SYNC_PLANTS),
@@ -88,6 +90,7 @@ EXTENDED = [
     *_planted("--sync --moving", 10000, SYNC_MOVING_PLANTS),
 ]
 SANITIZED = [("the simulated cluster is clean under the address sanitizer", "--seeds 1..20"),
+             ("the planner is clean under the address sanitizer", "--planner --seeds 1..5"),
              ("a simulated replica group is clean under the address sanitizer", "--group --seeds 1..10")]
 QUICK = [
     ("simulated failovers keep their promises over 300 seeds", "--failover --seeds 1..300"),
