@@ -37,10 +37,11 @@ bool safety_has_majority(struct draft *d)
     return draft_hold(d, PLAN_WAIT, NULL, "Only %zu of %zu masters can be reached, which is not a majority.", up, d->serving_count);
 }
 
-static bool has_working_replica(const struct draft_shard *s)
+/* A replica that has just taken over may appear as a master without slots, because it has answered after the slot map was read. */
+static bool may_have_copy(const struct draft *d, const struct draft_shard *s)
 {
-    for (const struct draft_node *n = s->nodes; n != NULL; n = n->next)
-        if (n != s->master && n->healthy)
+    EACH_NODE (n, d)
+        if (n->is->is_member && n->is->up && (n->shard == s || (n->shard == NULL && (n->is->has_keys || n->is->members.count > 0))))
             return true;
     return false;
 }
@@ -51,7 +52,7 @@ bool safety_masters_are_up(struct draft *d)
         struct draft_node *master = d->shards[i].master;
         bool is_final = master->is->failed && d->goal->job != PLAN_JOB_REPAIR;
 
-        if (!master->is->up && !has_working_replica(&d->shards[i]))
+        if (!master->is->up && !may_have_copy(d, &d->shards[i]))
             return draft_hold(d, is_final ? PLAN_REFUSED : PLAN_WAIT, master,
                               "Master %s is down, and its shard has no other copy. Start one of the shard's nodes, or restore a backup.",
                               draft_name(d, master));

@@ -223,6 +223,14 @@ START_TEST(repair__keeps_spares_and_uses_no_node_that_has_keys)
 }
 END_TEST
 
+START_TEST(replacing__waits_if_the_inventory_was_taken_during_a_failover)
+{
+    sketch(PLAN_JOB_CHANGE, "A!- b Bc Ca a+0");
+    cluster.nodes[1].has_keys = true;
+    EXPECT("wait: Master h0:1 is down, and no replica has taken over yet.");
+}
+END_TEST
+
 START_TEST(restart__keeps_the_in_sync_set_and_the_witnesses_working)
 {
     sketch(PLAN_JOB_RESTART, "Ab");
@@ -334,6 +342,7 @@ int main(void)
     tcase_add_test(tests, create__separates_the_copies_whenever_the_zones_allow_it);
     tcase_add_test(tests, scaling_in__exchanges_replicas_to_keep_the_zones_apart);
     tcase_add_test(tests, repair__keeps_spares_and_uses_no_node_that_has_keys);
+    tcase_add_test(tests, replacing__waits_if_the_inventory_was_taken_during_a_failover);
     tcase_add_test(tests, restart__keeps_the_in_sync_set_and_the_witnesses_working);
     tcase_add_loop_test(tests, plan__sends_no_data_to_a_disk_that_is_too_small, 0, 4);
     tcase_add_test(tests, rebalance__divides_the_slots_exactly_by_weight);
