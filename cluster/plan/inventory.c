@@ -112,20 +112,3 @@ struct topology inventory_topology(const struct inventory *inventory)
             t.nodes[inventory->owners[slot]].votes = true;
     return t;
 }
-
-struct risk_shard inventory_risk_shard(const struct inventory *inventory, const struct topology *topology, size_t master)
-{
-    const struct inventory_node *n = &inventory->nodes[master];
-    struct risk_shard shard = {.name = n->id, .master = master};
-    unsigned voters = 0;
-
-    if (n->witnesses.count == 0)
-        return shard;
-    for (size_t i = 0; i < topology->count; i++)
-        voters += topology->nodes[i].votes;
-    shard.members = n->members;
-    shard.witnesses = n->witnesses;
-    shard.min_copies = n->min_copies;
-    shard.elects_by_witnesses = inventory->is_group || (voters < INVENTORY_VOTERS_MIN && n->witnesses.count >= INVENTORY_VOTERS_MIN);
-    return shard;
-}

@@ -77,8 +77,7 @@ void inventory_print_node(const struct inventory *inventory, size_t node, struct
 /* Whether the node is healthy and has all data of its shard: it is the master, or a complete replica that is in sync if it can be. */
 bool inventory_has_copy(const struct inventory *inventory, size_t node);
 
-/* The same cluster for risk.h, with the same indices. The texts are borrowed, and the caller frees `nodes`. */
+/* The same cluster for cluster/placement, with the same indices. The texts are borrowed, and the caller frees `nodes`. */
 struct topology inventory_topology(const struct inventory *inventory);
-struct risk_shard inventory_risk_shard(const struct inventory *inventory, const struct topology *topology, size_t master);
 
 #endif
