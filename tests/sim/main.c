@@ -21,7 +21,7 @@
  *     sim --lost-election --seeds 1..99  a candidate loses and leaves its shard, and the next election needs every vote
  *     sim --last-claim --seeds 1..99  a master dies before its replica hears of its new epoch or slots
  *     sim --last-copy --seeds 1..99  nodes return empty and exchange their addresses; --plant takes the bits of last_copy.h
- *     sim --planner --seeds 1..99   the planner creates, reshapes and repairs clusters; --plant 1 removes the guards of its steps
+ *     sim --planner --seeds 1..99   the planner creates, reshapes and repairs clusters; --plant 1 lets it accept risks
  *     sim --large [--nodes N] [--timeout MS]  1000 nodes: creation, traffic at rest, the loss of 100 masters, a partition
  */
 #include "creating.h"

@@ -150,8 +150,6 @@ static bool may_drop_data(struct model *m, const struct plan_step *step)
 
     if (!n->is_member || serves(m, step->node))
         return false;
-    if (m->has_no_guards)
-        return true;
     if (n->master != (step->former_master != INVENTORY_NONE ? step->former_master : step->node))
         return false;
     return !serves(m, n->master) || is_working_master(m, n->master);

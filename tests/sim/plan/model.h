@@ -17,7 +17,6 @@ struct model {
     unsigned zones;
     bool is_synchronous;
     bool follows_last_slot; /* a master that loses its last slot becomes a replica of the new owner */
-    bool has_no_guards;     /* the planted bug */
     const char *violation;
 };
 

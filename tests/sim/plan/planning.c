@@ -13,6 +13,7 @@ struct life {
     struct model model;
     unsigned copies;
     bool verbose;
+    bool is_hasty; /* the planted bug */
     struct run_result result;
 };
 
@@ -32,6 +33,7 @@ static void plan(struct life *l, struct plan_step *step)
 {
     struct model *m = &l->model;
 
+    m->goal.accepts_risk = l->is_hasty;
     plan_next(&m->now, &m->goal, step);
     l->result.steps++;
     l->result.moves += step->move_count;
@@ -197,7 +199,7 @@ static bool run_job(struct life *l)
 
 struct run_result planning_history(const struct run_options *options)
 {
-    struct life l = {.model.has_no_guards = options->planted_bugs != 0, .verbose = options->verbose};
+    struct life l = {.is_hasty = options->planted_bugs != 0, .verbose = options->verbose};
     struct model *m = &l.model;
     bool goes_on = true;
 

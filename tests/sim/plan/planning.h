@@ -8,7 +8,7 @@
 
 #include "tests/sim/run.h"
 
-/* With a planted bug, the nodes do not check the conditions of steps. */
+/* With a planted bug, the planner accepts risks that the checks do not allow. */
 struct run_result planning_history(const struct run_options *options);
 
 #endif
