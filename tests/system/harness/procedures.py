@@ -13,6 +13,7 @@ import textwrap
 from collections.abc import Iterable
 
 from harness import manual
+from harness.remote_shell import RemoteShell
 from harness.server import PATIENCE, SUBJECT, free_port
 
 PATHS = re.compile(r"/(?:etc|var/lib|var/log)/cairn")
@@ -84,9 +85,11 @@ class Site:
 
     def __init__(self) -> None:
         self.terminal = manual.Terminal()
-        self.terminal.environment.update(no_proxy="*", NO_PROXY="*")
+        self.terminal.environment.update(no_proxy="*", NO_PROXY="*", XDG_STATE_HOME=self.terminal.folder)
         self.ports = {port: str(free_port()) for port in ("6379", "6380", "9121", "26379")}
         self.machines = {number: Machine(self.terminal.work, number) for number in range(1, 10)}
+        self.shell = RemoteShell(os.path.join(self.terminal.folder, "bin"),
+                                 lambda host, command: self._as_root(self.machines[int(host.split(".")[-1])], command, ""))
 
     def _local(self, text: str) -> str:
         text = re.sub(r"-h (10\.0\.0\.\S+)", r"-h \1 -p 6379", text).replace("10.0.0.", "127.0.0.")
@@ -148,6 +151,7 @@ class Site:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.shell.close()
         for machine in self.machines.values():
             machine.fail()
         self.terminal.close()

@@ -18,6 +18,13 @@ PROCEDURES = {
     "add shard": ("nodes.md", "Add a shard"),
     "remove shard": ("nodes.md", "Remove a shard"),
     "replace": ("nodes.md", "Replace a failed node"),
+    "replace working": ("nodes.md", "Replace a working node"),
+    "add replica by hand": ("nodes-by-hand.md", "Add a replica"),
+    "remove replica by hand": ("nodes-by-hand.md", "Remove a replica"),
+    "add shard by hand": ("nodes-by-hand.md", "Add a shard"),
+    "remove shard by hand": ("nodes-by-hand.md", "Remove a shard"),
+    "replace by hand": ("nodes-by-hand.md", "Replace a failed node"),
+    "upgrade by hand": ("nodes-by-hand.md", "Upgrade a shard"),
     "upgrade": ("upgrade.md", "Upgrade a cluster"),
     "passwords": ("users.md", "Change a password"),
     "sync on": ("sync-replication.md", "Turn it on"),
@@ -79,15 +86,31 @@ def set_node_timeout(site: Site, milliseconds: int) -> None:
 def _() -> None:
     with new_site() as site:
         set_up(site)
+        site.follow(*PROCEDURES["prepare"], each=[7, 8, 9])
+        for name in ("add replica", "remove replica", "add shard", "remove shard", "replace working"):
+            site.follow(*PROCEDURES[name])
+            check_keys(site)
+        set_node_timeout(site, 5000)
+        site.machines[3].fail()
+        site.follow(*PROCEDURES["replace"])
+        set_node_timeout(site, 15000)
+        site.run("cairn-cluster check 10.0.0.1:6379 --accept backup,disk", "...\n6 nodes, ...")
+        check_keys(site)
+
+
+@test("an operator who follows the manual adds, removes and replaces nodes with redis-cli", seconds=400)
+def _() -> None:
+    with new_site() as site:
+        set_up(site)
         site.follow(*PROCEDURES["prepare"], each=[7])
-        site.follow(*PROCEDURES["add replica"])
+        site.follow(*PROCEDURES["add replica by hand"])
         wait_for_gossip(site, 7)
-        site.follow(*PROCEDURES["remove replica"])
+        site.follow(*PROCEDURES["remove replica by hand"])
         site.follow(*PROCEDURES["prepare"], each=[7, 8])
-        site.follow(*PROCEDURES["add shard"])
+        site.follow(*PROCEDURES["add shard by hand"])
         wait_for_gossip(site, 8)
         check_keys(site)
-        site.follow(*PROCEDURES["remove shard"], each=[7, 8])
+        site.follow(*PROCEDURES["remove shard by hand"], each=[7, 8])
         check_keys(site)
         site.run("cairn-cluster verify 10.0.0.1:6379", "...")           # the replicas have caught up
         set_node_timeout(site, 5000)
@@ -95,7 +118,7 @@ def _() -> None:
         wait_for_failover(site, 6)
         set_node_timeout(site, 15000)
         site.follow(*PROCEDURES["prepare"], each=[9])
-        site.follow(*PROCEDURES["replace"])
+        site.follow(*PROCEDURES["replace by hand"])
         site.follow(*PROCEDURES["fail over"])
         check_keys(site)
 
@@ -113,7 +136,7 @@ def _() -> None:
 def _() -> None:
     with new_site() as site:
         set_up(site)
-        for name in ("sync on", "upgrade", "sync off"):
+        for name in ("sync on", "upgrade by hand", "sync off"):
             site.follow(*PROCEDURES[name])
         check_keys(site)
 

@@ -1,4 +1,4 @@
-"""A rolling upgrade of a live cluster from a released build to this one, by the procedure of docs/upgrade.md.
+"""A rolling upgrade of a live cluster from a released build to this one, by the procedure of docs/nodes-by-hand.md.
 
 CAIRN_RELEASED_SERVER=PROGRAM starts from that program instead of the released commits. It must have synchronous replication for the
 test of that mode.
