@@ -70,6 +70,7 @@ static void weigh_slots(struct shares *all)
             continue;
         all->load[slot] = all->by_load ? (int64_t)((own < bytes_max ? own : bytes_max) + bytes / SLOTS / EMPTY_SLOT_DIVISOR) : 1;
         s = &all->of[owner - d->shards];
+        check(s->slots != NULL);
         s->slots[s->slot_count++] = (slot_t)slot;
         s->load += all->load[slot];
         all->total += all->load[slot];
