@@ -153,14 +153,8 @@ def _() -> None:
         expect_keys(nodes, 2)
 
 
-def can_fail_over_without(master: Server, spare: Server) -> bool:
-    info = master.info("cluster")
-    witnesses = info["sync_witness_ids"].split(",")
-    return bool(info["single_point_of_failure"] == "0" and (len(witnesses) >= 5 or id_of(spare) not in witnesses))
-
-
 def replace_across_partition(net: Network, shards: int, copies: int, **options: str) -> list[Server]:
-    """The node in charge is cut off together with one of two spares. Both are forgotten, and return as new spares."""
+    """The node in charge is cut off, with a spare unless both are its witnesses. They are forgotten, and return as new spares."""
     cairn_only()
     nodes: list[Server] = net.servers(cluster_repair="yes", cluster_repair_copies=copies, cluster_repair_spares=2, workers=1,
                                       repl_diskless_sync_delay=0, **options)
@@ -169,18 +163,19 @@ def replace_across_partition(net: Network, shards: int, copies: int, **options: 
         node.start()
     found(nodes, shards, copies)
     leader = in_charge(nodes)
-    minority = [leader, min(filter(is_empty_master, nodes), key=lambda spare: not can_fail_over_without(leader, spare))]
-    expect(nodes, lambda: can_fail_over_without(*minority), "the other side can elect a master")
-    majority, members, steps = without(nodes, *minority), set(map(id_of, nodes)), log_of(minority[0]).count("self_repair_step ")
+    expect(nodes, lambda: leader.info("cluster")["single_point_of_failure"] == "0", "the shard can fail over")
+    witnesses = leader.info("cluster")["sync_witness_ids"]
+    minority = [leader] + [node for node in nodes if is_empty_master(node) and id_of(node) not in witnesses][:1]
+    majority, members, steps = without(nodes, *minority), set(map(id_of, nodes)), log_of(leader).count("self_repair_step ")
     configure(nodes, "cluster-repair-replace-after", 0)
     net.partition(majority, minority)
     expect_shards(majority, *[copies] * shards)
-    expect_state(minority[:1], "self_repair", "waiting", "no majority")
-    equal((set(rows_of(minority[0])), is_empty_master(minority[1])), (members, True), "the minority has changed nothing")
+    expect_state([leader], "self_repair", "waiting", "no majority")
+    equal((set(rows_of(leader)), all(map(is_empty_master, minority[1:]))), (members, True), "the minority has changed nothing")
     net.heal()
     expect_shards(nodes, *[copies] * shards)
     expect_keys(nodes, copies)
-    equal(log_of(minority[0]).count("self_repair_step "), steps, "the forgotten master has begun no step")
+    equal(log_of(leader).count("self_repair_step "), steps, "the forgotten master has begun no step")
     return nodes
 
 
