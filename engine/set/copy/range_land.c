@@ -358,9 +358,10 @@ static void settle_slots(struct set *s, struct space *space, const struct landin
         const struct landing_row *r = &l->rows[i];
         struct slot *slot = &space->slots[r->slot];
 
-        if (r->expire_ms == 0 && (!weighs || (i > 0 && l->rows[i - 1].slot == r->slot)))
+        if (r->expire_ms == 0 && !is_first_of_slot(l, i))
             continue;
         slot_lock(s, l, r->slot);
+        slot->cold_hash_min = 0; /* a scan may have raised it after the keys were counted and before their rows arrived */
         if (weighs)
             weight_unknown(s, slot);
         if (r->expire_ms != 0) {

@@ -297,6 +297,55 @@ START_TEST(range__whole_slots_come_where_no_key_is_and_clients_go_on)
 }
 END_TEST
 
+static void count_key(void *count, const struct obj *o)
+{
+    (void)o;
+    ++*(size_t *)count;
+}
+
+static size_t keys_listed(struct set *s, const char *tag)
+{
+    size_t count = 0;
+
+    ck_assert(set_slot_some(s, 0, hash_slot(slice_str(tag)), SIZE_MAX, count_key, &count) == OK);
+    return count;
+}
+
+struct onlooker {
+    struct set *set;
+    unsigned calls;
+};
+
+/* This is asked once for each slot. At the second call, the first slot has counted its new key but does not have the row yet. */
+static bool list_first_slot(void *context)
+{
+    struct onlooker *onlooker = context;
+
+    if (++onlooker->calls == 2)
+        ck_assert_uint_eq(keys_listed(onlooker->set, "b"), 1);
+    return false;
+}
+
+START_TEST(range__a_scan_during_a_landing_hides_no_key_from_later_scans)
+{
+    struct harness *h = harness_open(BUDGET);
+    struct landing *l = landing_new(0);
+    struct onlooker onlooker = {.set = h->set};
+    bool ascends = hash_name(SLICE_LITERAL("{b}1")) < hash_name(SLICE_LITERAL("{b}2"));
+    lsn_t end = 0;
+
+    set_value(h, ascends ? "{b}2" : "{b}1", "the larger hash", 0);
+    harness_cool(h);
+    ck_assert(come(l, ascends ? "{b}1" : "{b}2", "the smaller hash", 0) == OK);
+    ck_assert(come(l, "{a}1", "in a later slot", 0) == OK);
+    ck_assert(range_land(h->set, l, &end, list_first_slot, &onlooker) == OK);
+    ck_assert_uint_eq(onlooker.calls, 2);
+    ck_assert_uint_eq(keys_listed(h->set, "b"), 2);
+    landing_free(l);
+    harness_close(h);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("range");
@@ -310,5 +359,6 @@ int main(void)
     tcase_add_test(tests, range__rows_land_where_tombstones_of_their_keys_wait_for_a_drain);
     tcase_add_test(tests, range__rows_of_keys_that_are_here_or_may_not_come_change_nothing);
     tcase_add_test(tests, range__whole_slots_come_where_no_key_is_and_clients_go_on);
+    tcase_add_test(tests, range__a_scan_during_a_landing_hides_no_key_from_later_scans);
     return suite_run("range", tests);
 }
