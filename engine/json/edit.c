@@ -57,13 +57,18 @@ static int order_of(size_t a, size_t b)
     return (a > b) - (a < b);
 }
 
-/* Where an inner array ends, its own new elements come before those of the outer one. The rest only makes the order total. */
+/*
+ * At one offset, insertions come before the edit that removes the bytes there. Where an inner container ends, its own new children come
+ * before those of the outer one. The rest only makes the order total.
+ */
 static int by_place(const void *left, const void *right)
 {
     const struct json_edit *a = left, *b = right;
 
     if (a->at != b->at)
         return order_of(a->at, b->at);
+    if ((a->remove == 0) != (b->remove == 0))
+        return order_of(a->remove, b->remove);
     return a->anchor != b->anchor ? order_of(b->anchor, a->anchor) : order_of(a->with.at, b->with.at);
 }
 

@@ -50,6 +50,7 @@ def _() -> None:
             ("JSON.MSET d $.z 2 e $ [] ; JSON.MGET d e $.z", '["[2]", "[]"]'), ("JSON.MSET d $.z 2 f $.a 1 ; JSON.GET d z", '"1"'),
             ('JSON.MERGE d $ {"z":null,"a":{"b":{"c":null}},"list":1,"s":null,"none":2} ; JSON.GET d',
              '"{"a":{"a":2.5,"on":true,"b":{}},"list":1,"none":2}"'),
+            ('JSON.SET d $ [{},1,{"a":{}},[]] ; JSON.MERGE d $[*] {"a":{"b":1}} ; JSON.GET d $..b', '"[1,1,1,1]"'),
             ('JSON.MERGE d $..a {"f":3} ; JSON.GET d $..a', '"[{"a":{"f":3},"on":true,"f":3},{"f":3},{"f":3}]"'),
             ("JSON.NUMINCRBY d list[0] 9223372036854775807 ; JSON.NUMINCRBY d list[0] 1", '"9223372036854775809"'),
             ("JSON.NUMMULTBY d z -1 ; JSON.NUMPOWBY d z 4294967295", '"-1"'), ("JSON.NUMPOWBY d list[2][0] 64", "-ERR numeric overflow"),
