@@ -61,7 +61,8 @@ static const uint8_t *search(const uint8_t *object, struct slice name)
 static void merge_by_edits(struct json_edits *e, const uint8_t *document, const uint8_t *target, const uint8_t *patch)
 {
     struct json_members members;
-    size_t before = e->bytes.size;
+    struct buf added = {0}; /* all new members become one edit, because an edit takes far more memory than a short member */
+    size_t before = e->bytes.size, added_count = 0;
     bool is_indexed;
 
     if (*target != JSON_OBJECT || *patch != JSON_OBJECT) {
@@ -74,14 +75,17 @@ static void merge_by_edits(struct json_edits *e, const uint8_t *document, const 
     for (const uint8_t *name = json_first(patch); name < json_end(patch); name = json_end(json_end(name))) {
         const uint8_t *old = is_indexed ? json_members_find(&members, json_string(name)) : search(target, json_string(name));
 
-        before = e->bytes.size;
         if (old != NULL && *json_end(name) == JSON_NULL)
             json_edit_splice(e, document, target, old - json_size(name), json_end(old), (struct json_run){0}, -1);
         else if (old != NULL)
             merge_by_edits(e, document, old, json_end(name));
-        else if (member_merge(name, NULL, json_end(name), &e->bytes) > 0)
-            json_edit_splice(e, document, target, json_end(target), json_end(target), json_edits_since(e, before), 1);
+        else
+            added_count += member_merge(name, NULL, json_end(name), &added);
     }
+    before = e->bytes.size;
+    buf_append_slice(&e->bytes, buf_slice(&added));
+    json_edit_splice(e, document, target, json_end(target), json_end(target), json_edits_since(e, before), (int64_t)added_count);
+    buf_free(&added);
     if (is_indexed)
         json_members_free(&members);
 }

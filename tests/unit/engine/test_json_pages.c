@@ -326,6 +326,23 @@ START_TEST(json_pages__report_any_missing_page)
 }
 END_TEST
 
+START_TEST(json_pages__a_merge_adds_all_new_members_of_an_object_in_one_edit)
+{
+    struct buf document = {0}, patch = {0}, matches = {0};
+    struct json_edits edits = {0};
+
+    ck_assert_int_eq(json_parse(SLICE_LITERAL("{\"b\":0}"), &document), OK);
+    ck_assert_int_eq(json_parse(SLICE_LITERAL("{\"a\":1,\"b\":2,\"c\":3,\"d\":4}"), &patch), OK);
+    buf_append(&matches, &(struct json_match){0}, sizeof(struct json_match));
+    ck_assert_int_eq(json_edit_merge(&edits, document.data, &matches, patch.data), OK);
+    ck_assert_uint_eq(edits.count, 2); /* the other one replaces b */
+    json_edits_free(&edits);
+    buf_free(&document);
+    buf_free(&patch);
+    buf_free(&matches);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -334,5 +351,6 @@ int main(void)
     tcase_add_test(tests, json_pages__a_small_change_of_a_long_document_touches_few_pages);
     tcase_add_test(tests, json_pages__keep_members_with_the_same_hash_apart);
     tcase_add_test(tests, json_pages__report_any_missing_page);
+    tcase_add_test(tests, json_pages__a_merge_adds_all_new_members_of_an_object_in_one_edit);
     return suite_run("json_pages", tests);
 }
