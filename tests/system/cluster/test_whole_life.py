@@ -1,6 +1,6 @@
 """The whole life of a synchronous cluster. Only cairn-cluster and cairn-snapshot change it; the test starts, kills and observes servers.
 
-The cluster is created on the last release and upgraded at once, so that the rest of its life tests this build.
+The cluster is created on an older release and upgraded at once, so that the rest of its life tests this build.
 """
 import contextlib
 import re
