@@ -4,7 +4,7 @@
  * (1) A node gives up its data only as a replica that hears a healthy master and is not about to replace it. A master with data never does,
  *     so any number of planners together leave each shard at least its master.
  * (2) A node is forgotten only if it has no slots, and its shard has a healthy master.
- * (3) A node that knows of slots meets no other cluster, and a node that is meeting a cluster takes no slots.
+ * (3) A node that knows other nodes meets no other cluster, and a node that is meeting a cluster takes no slots.
  */
 #include "cluster/guard.h"
 
@@ -66,7 +66,7 @@ static const char *refuse_meeting(const struct cluster *c, const struct cluster_
         is_known |= slice_is(command->argv[0], c->nodes[i]->ip) && c->nodes[i]->bus_port == bus_port;
     if ((c->assigned_count > 0 && !is_known) || c->myself->slot_count > 0 || cluster_has_keys(c))
         return "this node has keys or belongs to a cluster with slots";
-    return NULL;
+    return c->node_count > 1 && !is_known ? "this node is already meeting other nodes" : NULL;
 }
 
 static const char *refuse_slots(const struct cluster *c)

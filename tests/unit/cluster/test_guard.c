@@ -40,6 +40,23 @@ START_TEST(guard__a_node_that_is_meeting_a_cluster_founds_none)
 }
 END_TEST
 
+START_TEST(guard__a_node_that_is_meeting_a_cluster_meets_no_second_one)
+{
+    struct slice words[] = {slice_str("10.0.0.2"), slice_str("6379"), slice_str("16379")};
+    const struct cluster_command meet = {CLUSTER_CMD_MEET, 3, words};
+    struct guard guard = {0};
+    struct lab l;
+
+    lab_open(&l);
+    guard.node_id = slice_str(l.core->myself->id);
+    ck_assert_str_eq(lab_reply(&l, CLUSTER_CMD_MEET, "10.0.0.2 6379"), "OK");
+    ck_assert_ptr_null(guard_refusal(l.core, &guard, &meet));
+    words[0] = slice_str("10.0.0.3");
+    ck_assert_pstr_eq(guard_refusal(l.core, &guard, &meet), "this node is already meeting other nodes");
+    lab_close(&l);
+}
+END_TEST
+
 START_TEST(guard__a_master_with_slots_neither_leaves_nor_meets_another_cluster)
 {
     struct town t;
@@ -94,6 +111,7 @@ int main(void)
 
     tcase_add_test(tests, guard__refuses_a_step_that_was_meant_for_another_node);
     tcase_add_test(tests, guard__a_node_that_is_meeting_a_cluster_founds_none);
+    tcase_add_test(tests, guard__a_node_that_is_meeting_a_cluster_meets_no_second_one);
     tcase_add_test(tests, guard__a_master_with_slots_neither_leaves_nor_meets_another_cluster);
     tcase_add_test(tests, guard__forgets_neither_a_master_with_slots_nor_the_replica_of_a_failed_one);
     tcase_add_loop_test(tests, guard__a_replica_keeps_its_data_when_the_shard_may_need_it, 0, CHANGES);
