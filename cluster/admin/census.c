@@ -182,6 +182,10 @@ static void read_report(const struct census *c, struct census_node *n, struct ne
         n->row.has_lost_address = true;
         return;
     }
+    if (n->is_member && c->kind == CENSUS_CLUSTER && info_text_is(info, "cluster_enabled", "0")) {
+        snprintf(n->problem, sizeof n->problem, "a server without cluster-enabled answers at its address");
+        return;
+    }
     if (!n->is_member)
         read_own_row(c, n, bulk_of(call, ASK_NODES));
     if (n->row.id[0] == '\0')

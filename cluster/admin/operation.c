@@ -24,8 +24,7 @@ static bool has_guards(const struct census_node *n)
     return info_text_field(census_info(n), "sync_member_ids").data != NULL;
 }
 
-/* A node without guards is at least asked, just before the command, whether it is the same process in the same role. */
-static enum err confirm_unchanged(const struct operation *op, const struct census_node *n)
+enum err operation_confirm_unchanged(const struct operation *op, const struct census_node *n)
 {
     static const char *const fields[] = {"run_id", "role", "master_host", "master_port", "master_link_status"};
     struct answer info = {0};
@@ -68,7 +67,7 @@ enum err operation_send_in_role(const struct operation *op, const char *subcomma
 
     if (has_guards(op->node))
         return operation_send(op, op->node, NET_WORDS("MASTER", master, subcommand, argument));
-    TRY(confirm_unchanged(op, op->node));
+    TRY(operation_confirm_unchanged(op, op->node));
     return operation_send(op, op->node, NET_WORDS(subcommand, argument));
 }
 

@@ -36,6 +36,9 @@ enum err operation_send_in_role(const struct operation *op, const char *subcomma
 typedef bool operation_condition(const struct operation *op, const struct node_table *view);
 enum err operation_await(const struct operation *op, const char *what, operation_condition *holds) WARN_UNUSED;
 
+/* Where no guard applies, this at least asks whether the node is the same process in the same role. ERR_AGAIN if it is not. */
+enum err operation_confirm_unchanged(const struct operation *op, const struct census_node *n) WARN_UNUSED;
+
 /* Asks for one section of INFO. It frees what *out held before. */
 enum err operation_info(const struct operation *op, const struct census_node *n, const char *section, struct answer *out) WARN_UNUSED;
 

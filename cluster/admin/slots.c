@@ -144,14 +144,25 @@ static enum err require_protection(const struct operation *op)
     return e;
 }
 
+static bool is_in_target_shard(const struct operation *op, const struct census_node *n)
+{
+    return n->answered && (n == op->other || strcmp(n->row.master, op->other->row.id) == 0);
+}
+
+/* The earlier migrations of the step may have taken hours. Meanwhile the target may have lost a copy, or a stranger got an address. */
+static enum err confirm_nodes(const struct operation *op)
+{
+    for (const struct census_node *n = op->census->nodes; n < op->census->nodes + op->census->count; n++)
+        if (n == op->node || is_in_target_shard(op, n))
+            TRY(operation_confirm_unchanged(op, n));
+    return OK;
+}
+
 static enum err prepare_new_shard(const struct operation *op)
 {
-    for (size_t i = 0; i < op->census->count; i++) {
-        const struct census_node *n = &op->census->nodes[i];
-
-        if (n->answered && (n == op->other || strcmp(n->row.master, op->other->row.id) == 0))
+    for (const struct census_node *n = op->census->nodes; n < op->census->nodes + op->census->count; n++)
+        if (is_in_target_shard(op, n))
             TRY(operation_provision(op, op->node, n));
-    }
     TRY(require_protection(op));
     return operation_outcome(provision_functions(op->admin, &(struct provision){.from = &op->node->endpoint, .to = &op->other->endpoint}));
 }
@@ -183,6 +194,7 @@ enum err operation_move(const struct operation *op)
     TRY(require_cairn(op->node));
     TRY(require_cairn(op->other));
     TRY(operation_await(op, "agrees with the target on the owners of the slots", can_migrate));
+    TRY(confirm_nodes(op));
     if (op->other->row.slot_count == 0)
         TRY(prepare_new_shard(op));
     c = slot_command_new(op->slots, NET_WORDS("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"));
