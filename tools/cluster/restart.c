@@ -123,7 +123,11 @@ static enum err restart_node(void *context, const struct census *c, size_t node)
     enum err e;
 
     TRY(export_node(c, node));
-    TRY(run_command(w.admin, r->arguments->restart_command, NET_ENDPOINT_TEXT(&c->nodes[node].endpoint)));
+    restart_record_note_start(&r->record, &c->nodes[node]);
+    e = run_command(w.admin, r->arguments->restart_command, NET_ENDPOINT_TEXT(&c->nodes[node].endpoint));
+    if (e != OK && e != ERR_CLOSED)
+        restart_record_note_failure(&r->record, &c->nodes[node]);
+    TRY(e);
     buf_append_format(&r->restarted, "%s,", c->nodes[node].row.id);
     while ((e = check_return(r, c, node)) == ERR_AGAIN)
         TRY(waiter_pause(&w, "%s", err_text()));
@@ -162,6 +166,8 @@ static enum err hand_back(const struct restart *r, const struct census *c, struc
             return err_set(ERR_AGAIN, "%s is not in sync with its master yet", address);
         if (!restart_record_was_master(&r->record, &c->nodes[i]) || n->never_fails_over)
             continue;
+        if (restart_record_was_master(&r->record, &c->nodes[n->master]))
+            continue; /* two former masters that are in one shard by now would take turns for ever */
         printf("Fail back to %s.\n", address);
         TRY(perform_step(w->admin, c, &(struct plan_step){.kind = PLAN_FAILOVER, .node = i, .other = n->master}));
         waiter_extend(w);

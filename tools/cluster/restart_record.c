@@ -1,8 +1,10 @@
 /*
- * restart_record.c - the record has the form of INFO, and does not change after it is written:
+ * restart_record.c - the record has the form of INFO, and only grows:
  *
- *     NODE-ID:run_id=RUN-ID,master=1      one line for each node
- *     command:HASH                        last, so that an incomplete file matches no command
+ *     NODE-ID:master=1          one line for each node
+ *     command:HASH              after these, so that an incomplete file matches no command
+ *     NODE-ID:run_id=RUN-ID     the command is about to run for this process
+ *     NODE-ID:failed=1          it has failed
  *
  * A lost record only makes nodes restart once more. A stale one would leave nodes out, so a record expires.
  */
@@ -59,13 +61,9 @@ static bool load(struct restart_record *r, uint64_t command)
 
 static void compose(struct restart_record *r, const struct census *c, uint64_t command)
 {
-    char run_id[RUN_ID_SIZE];
-
     buf_clear(&r->text);
-    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
-        info_text_copy(run_id, sizeof run_id, info_text_field(census_info(n), "run_id"));
-        buf_append_format(&r->text, "%s:run_id=%s,master=%d\n", n->row.id, run_id, n->row.slot_count > 0);
-    }
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        buf_append_format(&r->text, "%s:master=%d\n", n->row.id, n->row.slot_count > 0);
     buf_append_format(&r->text, "command:%llu\n", (unsigned long long)command);
 }
 
@@ -95,11 +93,38 @@ void restart_record_close(struct restart_record *r, bool is_complete)
     buf_free(&r->text);
 }
 
+static void append(struct restart_record *r, const struct census_node *n, const char *name, const char *value)
+{
+    buf_append_format(&r->text, "%s:%s=%s\n", n->row.id, name, value);
+    if (r->fd >= 0 && pwrite(r->fd, r->text.data, r->text.size, 0) != (ssize_t)r->text.size)
+        session_complain("warning: after an interruption, use --start-over: cannot write %s", r->path);
+}
+
+void restart_record_note_start(struct restart_record *r, const struct census_node *n)
+{
+    char run_id[RUN_ID_SIZE];
+
+    info_text_copy(run_id, sizeof run_id, info_text_field(census_info(n), "run_id"));
+    append(r, n, "run_id", n->answered ? run_id : "none");
+}
+
+void restart_record_note_failure(struct restart_record *r, const struct census_node *n)
+{
+    append(r, n, "failed", "1");
+}
+
+/* The node's last line counts. */
 bool restart_record_is_due(const struct restart_record *r, const struct census_node *n)
 {
-    const struct slice line = info_text_field(buf_slice(&r->text), n->row.id), before = info_text_item(line, "run_id");
+    struct slice before = {0};
 
-    return line.data != NULL && (!n->answered || slice_equal(before, info_text_field(census_info(n), "run_id")));
+    for (struct slice rest = buf_slice(&r->text); rest.size > 0;) {
+        const struct slice line = info_text_field(info_text_take(&rest, '\n'), n->row.id);
+
+        if (line.data != NULL)
+            before = info_text_item(line, "run_id");
+    }
+    return before.size == 0 || !n->answered || slice_equal(before, info_text_field(census_info(n), "run_id"));
 }
 
 bool restart_record_was_master(const struct restart_record *r, const struct census_node *n)

@@ -1,5 +1,5 @@
 /*
- * restart_record.h - a file that lets an interrupted restart continue. It lists the processes that were running when the restart began.
+ * restart_record.h - a file that lets an interrupted restart continue. It lists the nodes for which the command has run.
  */
 #ifndef CAIRN_TOOLS_CLUSTER_RESTART_RECORD_H
 #define CAIRN_TOOLS_CLUSTER_RESTART_RECORD_H
@@ -22,7 +22,11 @@ enum err restart_record_open(struct restart_record *r, const struct arguments *a
 /* Deletes the file if the restart is complete. */
 void restart_record_close(struct restart_record *r, bool is_complete);
 
-/* Whether the node was there at the beginning, and has not been seen with a new process. */
+/* Notes the node's process just before the command runs for it. A failure of the command cancels that note. */
+void restart_record_note_start(struct restart_record *r, const struct census_node *n);
+void restart_record_note_failure(struct restart_record *r, const struct census_node *n);
+
+/* A node is due until it has a new process after the command. A restart for another reason has not installed anything. */
 bool restart_record_is_due(const struct restart_record *r, const struct census_node *n);
 bool restart_record_was_master(const struct restart_record *r, const struct census_node *n);
 
