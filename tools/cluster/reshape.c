@@ -130,6 +130,20 @@ static bool is_alone(const struct reshape *r, const char *name)
     return alone;
 }
 
+/* An earlier run forgets the old node only when its successor has the shard's data. */
+static bool has_shard(const struct census *c, size_t node)
+{
+    return c->nodes[node].is_member &&
+           (c->kind == CENSUS_GROUP || c->nodes[node].row.slot_count > 0 || c->inventory.nodes[node].master != node);
+}
+
+static bool is_address_or_id(const char *name)
+{
+    struct net_endpoint at;
+
+    return net_endpoint_parse(slice_str(name), &at) || (strlen(name) >= ID_PREFIX_MIN && name[strspn(name, "0123456789abcdef")] == '\0');
+}
+
 /* An unknown name is a mistake, or a node that an earlier run has removed. */
 static enum err find_leaving(struct reshape *r, const struct census *c)
 {
@@ -143,9 +157,9 @@ static enum err find_leaving(struct reshape *r, const struct census *c)
         if (e == OK) {
             r->leaving[r->leaving_count] = c->nodes[node].endpoint;
             memcpy(r->leaving_ids[r->leaving_count++], c->nodes[node].row.id, NODE_TABLE_ID_SIZE);
-        } else if (e != ERR_NOT_FOUND) {
+        } else if (e != ERR_NOT_FOUND || !is_address_or_id(name)) {
             return e;
-        } else if (r->replaces ? !c->nodes[c->candidates[0]].is_member : !is_alone(r, name)) {
+        } else if (r->replaces ? !has_shard(c, c->candidates[0]) : !is_alone(r, name)) {
             unknown = name;
         }
     }
