@@ -189,7 +189,7 @@ static enum err send_list(const struct change *c, const struct census_node *n)
     char nodes[LIST_SIZE], witnesses[LIST_SIZE];
 
     if (!n->answered) {
-        admin_warn(c->admin, "%s does not answer and keeps its old group-nodes: repeat this change when it is back", ADDRESS_OF(n));
+        admin_warn(c->admin, "%s does not answer and keeps its old group-nodes: run add for it when it is back", ADDRESS_OF(n));
         return OK;
     }
     print_list(c, false, nodes);
