@@ -132,7 +132,7 @@ static enum err exchange(struct connection *c, struct net_call *call)
     return OK;
 }
 
-/* A server that needs no password accepts the commands anyway. */
+/* A server that needs no password accepts the commands anyway. One that does not know AUTH repeats the password in its error. */
 static enum err log_in(const struct net_pool_options *o, struct connection *c)
 {
     struct net_call call = {0};
@@ -145,7 +145,9 @@ static enum err log_in(const struct net_pool_options *o, struct connection *c)
         NET_CALL_ADD(&call, "AUTH", o->password);
     e = exchange(c, &call);
     reply = net_call_reply(&call, 0);
-    if (reply->kind == ANSWER_ERROR && strstr(answer_text(reply), "without any password configured") == NULL)
+    if (reply->kind == ANSWER_ERROR && strstr(answer_text(reply), "unknown command") != NULL)
+        e = err_set(ERR_INVALID, "ERR unknown command 'AUTH'");
+    else if (reply->kind == ANSWER_ERROR && strstr(answer_text(reply), "without any password configured") == NULL)
         e = err_set(ERR_INVALID, "%s", answer_text(reply));
     net_call_fini(&call);
     return e;
