@@ -128,8 +128,29 @@ static enum err shape_cluster(struct release *r)
 
 /* ---- The stages ---- */
 
+/* A new installation on kept volumes has no saved state, but its cluster or group exists and holds data. */
+static enum err notice_founding(struct release *r, size_t pod_count)
+{
+    bool exists = release_is(r, "founded");
+
+    for (size_t i = 0; i < pod_count && i < RELEASE_PODS_MAX && !exists; i++) {
+        struct net_call call = {.to = r->pods[i], .timeout_ms = CENSUS_TIMEOUT_MS};
+
+        NET_CALL_ADD(&call, "CLUSTER", "INFO");
+        NET_CALL_ADD(&call, "INFO", "group");
+        r->admin->call(r->admin->context, &call, 1);
+        if (r->options->mode == CENSUS_CLUSTER)
+            exists = info_text_number(buf_slice(&net_call_reply(&call, 0)->text), "cluster_slots_assigned") == SLOTS;
+        else
+            exists = info_text_is(buf_slice(&net_call_reply(&call, 1)->text), "group_role", "master");
+        net_call_fini(&call);
+    }
+    return exists ? release_mark(r, "founded") : OK;
+}
+
 enum err shape_apply(struct release *r)
 {
+    TRY(notice_founding(r, r->wanted));
     if (r->options->mode == CENSUS_SINGLE)
         TRY(release_send(r, 1, NET_WORDS("DBSIZE")));
     else
@@ -141,6 +162,7 @@ enum err shape_prepare(struct release *r)
 {
     const size_t existing = (size_t)release_number(r, "spec", "replicas");
 
+    TRY(notice_founding(r, existing));
     if (!release_is(r, "founded"))
         return OK;
     if (existing > r->wanted)

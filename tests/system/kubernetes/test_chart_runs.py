@@ -231,3 +231,18 @@ def _() -> None:
             writer.check()
             r.upgrade(restore=backups)
             writer.check()
+
+
+@long_test("a cluster that is installed again with more shards continues on its volumes, and is emptied before it shrinks")
+def _() -> None:
+    with kubernetes() as k:
+        r = Release(k, "db")
+        r.upgrade(cluster={"shards": 2})
+        with Writer(r) as writer:
+            writer.check()
+        r.uninstall()
+        r.upgrade(cluster={"shards": 3})
+        kubectl(k, "patch", "configmap", "db-state", '--patch={"data": {"founded": null}}')
+        r.upgrade(cluster={"shards": 2})
+        r.wait_ready(4)
+        writer.check()
