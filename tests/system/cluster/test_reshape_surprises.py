@@ -1,0 +1,75 @@
+"""The jobs of cairn-cluster when a name is wrong, or when the nodes change behind their back."""
+import os
+import random
+import signal
+import subprocess
+
+from harness.cluster import Cluster
+from harness.cluster_tool import PROGRAM, environment, run, tool
+from harness.runner import equal, test, true
+from harness.server import Server, must, temporary_folder, wait_until
+
+
+def create(c: Cluster, shards: int) -> None:
+    tool("create", *(n.address for n in c.nodes), "--shards", shards)
+
+
+@test("restart skips no node that has restarted for another reason, or whose command has failed")
+def _() -> None:
+    with Cluster(2, create=False) as c:
+        create(c, shards=1)
+        master, replica = sorted(c.nodes, key=lambda n: n.info("replication")["role"])
+        state, words = temporary_folder(), ["restart", master.address, "--command", "exit 3"]
+        replica.kill()
+        tool(*words, "--timeout", 1, status=1, XDG_STATE_HOME=state)
+        for _ in ("it was down", "its command has failed"):
+            replica.restart(kill=True)
+            text = tool(*words, status=1, XDG_STATE_HOME=state)
+            true(f"the command for {replica.address} ended with status 3" in text, text)
+
+
+@test("remove and replace fail and change nothing when a name cannot be that of a removed node")
+def _() -> None:
+    with Cluster(2, create=False) as c:
+        create(c, shards=1)
+        seed, spare = c.nodes[0], c.add_server()
+        must(spare, "CLUSTER", "MEET", "127.0.0.1", seed.port)
+        wait_until(lambda: all(c.id_of(spare) in c.table(n) for n in c.nodes), 30, "the spare has joined")
+        for words in (["replace", seed.address, "f" * 40, spare.address], ["remove", seed.address, spare.address, "host-without-port"]):
+            text = tool(*words, status=1)
+            true("no member" in text and "[1/" not in text, text)
+
+
+@test("between two migrations, add notices that a stranger has the address of the new shard's replica", seconds=400)
+def _() -> None:
+    with Cluster(4, create=False, slot_migration_max_mb_per_sec=1) as c:
+        create(c, shards=2)
+        for node in c.nodes:
+            must(node, "ACL", "SETUSER", "app", "on", ">secret")
+        for i in range(240):
+            must(c.owner_of(f"key{i}"), "SET", f"key{i}", random.Random(i).randbytes(200_000))
+        new = [c.add_server(), c.add_server()]
+        with subprocess.Popen([PROGRAM, "add", c.nodes[0].address, *(n.address for n in new)], env=environment(), text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+            try:
+                wait_until(lambda: any(must(n, "CLUSTER", "GETSLOTMIGRATIONS") for n in new), 120, "the first migration begins")
+                os.kill(process.pid, signal.SIGSTOP)
+                master, replica = sorted(new, key=lambda n: n.info("replication")["role"])
+                replica.kill()
+                for node in c.nodes[:4]:
+                    must(node, "CONFIG", "SET", "slot-migration-max-mb-per-sec", 1000)
+                with Server(port=replica.port) as stranger:
+                    os.kill(process.pid, signal.SIGCONT)
+                    text = process.communicate(timeout=300)[0]
+                    true(process.returncode == 1 and f"{stranger.address} belongs to another cluster" in text, text)
+                    equal(must(stranger, "ACL", "USERS"), [b"default"])
+                    equal(len(must(master, "CLUSTER", "GETSLOTMIGRATIONS")), 1, "no further slots go to a single copy")
+            finally:
+                process.kill()
+
+
+@test("a server that does not know AUTH cannot make the tool print the password")
+def _() -> None:
+    with Server(cluster=True, arguments=["--rename-command", "AUTH", "LOGIN"]) as node:
+        done = run("create", node.address, REDISCLI_AUTH="open-sesame")
+        true(done.returncode == 1 and "unknown command" in done.stderr and "open-sesame" not in done.stderr, done.stderr)
