@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "engine/set/writer/durable.h"
 #include "server/node/node.h"
+#include "server/run/call.h"
 #include "server/run/registry.h"
 
 /* The coarse clock costs only a few nanoseconds. */

@@ -38,8 +38,8 @@ struct archiver {
     /* Under lock */
     pthread_mutex_t lock;
     pthread_cond_t on_finished;
-    bool finished;            /* the last round is over */
-    atomic_bool finishing;    /* the last round is wanted; needs no lock */
+    bool finished;         /* the last round is over */
+    atomic_bool finishing; /* the last round is wanted; needs no lock */
     /* How often the repository or its key was set, and that count when the last look with a result began. They need no lock. */
     atomic_uint settings_changed, settings_tried;
     struct archive_hold hold;
@@ -47,7 +47,7 @@ struct archiver {
     msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
     msec_t reached_ms; /* unix time; 0: nothing archived yet */
     uint64_t gaps;
-    msec_t last_gap_ms; /* a Unix time */
+    msec_t last_gap_ms;      /* a Unix time */
     char error[ERROR_BYTES]; /* of the last try; "": it worked */
 };
 

@@ -13,10 +13,10 @@ struct drain {
         pthread_mutex_t lock; /* comes after the slots */
         struct aside *first;  /* changed under both that and pass */
     } aside;
-    atomic_uint_fast64_t piece_capacity; /* of the buffer that the writer has kept from its last piece */
-    atomic_bool batch_unflushed;         /* the writer has put rows into a memtable since the last flush */
-    atomic_bool hint_prune_failed;       /* the last requested round has left a slot out */
-    atomic_uint hint_prune_request;      /* hint_pruner_request; 0: none is open */
+    atomic_uint_fast64_t piece_capacity;         /* of the buffer that the writer has kept from its last piece */
+    atomic_bool batch_unflushed;                 /* the writer has put rows into a memtable since the last flush */
+    atomic_bool hint_prune_failed;               /* the last requested round has left a slot out */
+    atomic_uint hint_prune_request;              /* hint_pruner_request; 0: none is open */
     atomic_uint_fast64_t work_ns, written_bytes; /* since the floor last rose: replay_cost.h */
     atomic_uint_fast64_t chunk_bytes;            /* writer_note_chunk, since the last pass began */
     atomic_uint_fast64_t chunks_since;           /* the position of the log at the first of them */
