@@ -128,6 +128,8 @@ def _() -> None:
         make_shard(cluster, lambda node: ask(node, "SET", "key", "value"))
         other = cluster.add_server(cluster_announce_port=free_port())
         ask(other, "CLUSTER", "MEET", "127.0.0.1", replica.port)
+        wait_until(lambda: cluster.id_of(other) in ask(replica, "CLUSTER", "NODES"), 30, "the handshake is complete")
+        equal(ask(replica, "CLUSTER", "SAVECONFIG"), "OK")
         ask(master, "ACL", "SETUSER", "default", "-psync")
         for cut_off in (lambda: ask(master, "CLIENT", "KILL", "TYPE", "replica"), replica.restart):
             cut_off()
