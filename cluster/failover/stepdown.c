@@ -140,6 +140,8 @@ bool cluster_can_step_down(const struct cluster *c)
 
 bool cluster_has_successor(const struct cluster *c)
 {
+    if (c->myself->replica_count == 0)
+        return false;
     if (node_voters(c) == 1 && quorum_record(c, c->myself) == NULL) /* nobody else could elect one */
         return false;
     for (size_t i = 1; i < c->node_count && node_is_voter(c->myself); i++)

@@ -32,6 +32,14 @@ static msec_t replaceable_from(const struct cluster_service *s)
     return lease_end_ms - now_ms < timeout_ms ? lease_end_ms : now_ms + timeout_ms;
 }
 
+void cluster_health_note_successor(struct cluster_service *s)
+{
+    struct health_state *state = node_health_state(s->node);
+
+    if (atomic_load(&state->replaceable_ms) == 0 && cluster_has_successor(s->core))
+        atomic_store(&state->replaceable_ms, replaceable_from(s));
+}
+
 void cluster_health_publish(struct cluster_service *s)
 {
     struct health_state *state = node_health_state(s->node);

@@ -13,4 +13,7 @@ void cluster_health_report(struct cluster_service *s, struct cluster_replication
 /* After a tick: publishes what the core has found, and until when this master is safe if no further tick follows. */
 void cluster_health_publish(struct cluster_service *s);
 
+/* Call this after each step but a tick. The watchdog must learn of a first successor at once, because the next tick may never come. */
+void cluster_health_note_successor(struct cluster_service *s);
+
 #endif

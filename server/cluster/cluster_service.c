@@ -211,6 +211,8 @@ void cluster_service_step(struct cluster_service *s, const struct cluster_event 
         cluster_health_publish(s);
         recall_for_failover(s);
         cluster_obey_contact(s);
+    } else {
+        cluster_health_note_successor(s);
     }
     if (s->saves_next && s->unsaved.size > 0)
         cluster_obey_save(s, buf_slice(&s->unsaved));
