@@ -196,7 +196,10 @@ def _():
             c.must("GET", "k")
             if has("scripts"):
                 c.must("EVAL", "return redis.call('GET', KEYS[1])", "1", "k")
-            seen = [watcher.read()[1] for _ in range(4 if has("scripts") else 2)]
+            # The server is shared, and may still be running the pipeline of a client that has left.
+            origins = (b":%d]" % c.socket.getsockname()[1], b"lua]")
+            own = (line for _, line in iter(watcher.read, None) if line.split(b" ")[2].endswith(origins))
+            seen = [next(own) for _ in range(4 if has("scripts") else 2)]
             lines.append([b" ".join(line.split(b" ")[2:]) if b"lua]" in line else line.split(b"] ", 1)[1] for line in seen])
     equal(lines[0], lines[1])
 
