@@ -57,7 +57,8 @@ def discard(c: Cluster, *nodes: Server) -> None:
 
 @contextlib.contextmanager
 def running(*words: object, **variables: str) -> Iterator[Any]:
-    with subprocess.Popen([PROGRAM, *map(str, words)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+    command = ["env", "--default-signal=INT", PROGRAM, *map(str, words)]     # A shell ignores that signal for tests in the background.
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                           env=environment(**variables), start_new_session=True) as process:
         try:
             yield process
