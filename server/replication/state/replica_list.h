@@ -58,6 +58,8 @@ struct replica {
     msec_t acked_ms;
     struct repl_condition condition; /* from its last acknowledgement */
     bool capa_log_end;
+    bool standby;               /* it is in the standby region. Set by the first words of its handshake, and constant after PSYNC */
+    uint64_t region_generation; /* likewise; 0 if it has named none */
     struct sync_feed sync;
     struct { /* full_sync_hold.c */
         bool held;
