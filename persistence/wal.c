@@ -112,7 +112,7 @@ static void frame_add(struct wal *wal, const struct journal_effect *effects, siz
     uint8_t *at = frame + FRAME_HEADER_BYTES;
     struct frame_head head = {.start = wal->position,
                               .history = wal->history_number,
-                              .time_ms = now_ms,
+                              .time_ms = wal->origin_ms != 0 && wal->origin_ms < now_ms ? wal->origin_ms : now_ms,
                               .unsynced = unsynced_bytes(wal, wal->position)};
 
     if (select.size > 0) {
@@ -179,6 +179,13 @@ void wal_follow(struct wal *wal, bool following)
     if (wal->following && !following)
         wal->db = SEGMENT_DB_NONE;
     wal->following = following;
+    pthread_mutex_unlock(&wal->append_lock);
+}
+
+void wal_set_origin_time(struct wal *wal, msec_t time_ms)
+{
+    pthread_mutex_lock(&wal->append_lock);
+    wal->origin_ms = time_ms;
     pthread_mutex_unlock(&wal->append_lock);
 }
 

@@ -92,6 +92,12 @@ void wal_room(struct wal *wal, uint64_t bytes);
  */
 void wal_follow(struct wal *wal, bool following);
 
+/*
+ * The frames that are appended from now on were first written at this Unix time, on another node. They get that time unless it lies in the
+ * future, so that a point-in-time restore does not depend on the lag of replication. 0 returns to the node's own clock.
+ */
+void wal_set_origin_time(struct wal *wal, msec_t time_ms);
+
 /* The next frame gets a SELECT: before the stream goes to a replica that has none (a full synchronisation). */
 void wal_select_again(struct wal *wal);
 

@@ -50,6 +50,7 @@ struct wal {
     uint64_t history_number;
     uint16_t db;             /* selected in the stream, or SEGMENT_DB_NONE */
     bool following;
+    msec_t origin_ms;        /* wal_set_origin_time */
     uint64_t frames;
 
     /* Read by everybody */

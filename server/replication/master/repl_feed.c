@@ -45,6 +45,14 @@ static bool reader_ready(struct repl *r, struct replica *p)
     return false;
 }
 
+static void add_message(struct buf *chunk, struct slice name, int64_t value)
+{
+    words_head(chunk, 3);
+    words_add(chunk, SLICE_LITERAL("REPLCONF"));
+    words_add(chunk, name);
+    words_add_number(chunk, value);
+}
+
 /* Fills the chunk from the log. A frame may be far larger than a chunk. */
 static enum err chunk_fill(struct replica *p, struct buf *chunk)
 {
@@ -61,6 +69,9 @@ static enum err chunk_fill(struct replica *p, struct buf *chunk)
             skip = (size_t)(p->sent > f.head.start ? p->sent - f.head.start : 0);
             p->unsent = slice_of(f.text.data + skip, f.text.size - skip);
             p->sent = f.end;
+            if (p->hears_log_time && f.head.time_ms != p->sent_time_ms)
+                add_message(chunk, SLICE_LITERAL(REPL_LOG_TIME), f.head.time_ms);
+            p->sent_time_ms = f.head.time_ms;
         }
         size = p->unsent.size < REPL_FEED_CHUNK ? p->unsent.size : REPL_FEED_CHUNK;
         buf_append(chunk, p->unsent.data, size);
@@ -85,12 +96,8 @@ static void add_messages_before(struct repl *r, struct replica *p, struct buf *c
     p->told_log_end = end;
     if (p->sync.term != 0)
         (void)repl_sync_feed(r, p, chunk);
-    if (!p->hears_log_end)
-        return;
-    words_head(chunk, 3);
-    words_add(chunk, SLICE_LITERAL("REPLCONF"));
-    words_add(chunk, SLICE_LITERAL(REPL_LOG_END));
-    words_add_number(chunk, (int64_t)end);
+    if (p->hears_log_end)
+        add_message(chunk, SLICE_LITERAL(REPL_LOG_END), (int64_t)end);
 }
 
 /* Sends what there is, as far as the replica takes it. Returns the milliseconds after which it needs another look. */

@@ -138,6 +138,7 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
         p->capa_eof |= slice_is(value, "eof");
         p->capa_psync2 |= slice_is(value, "psync2");
         p->capa_log_end |= slice_is(value, REPL_LOG_END);
+        p->capa_log_time |= slice_is(value, REPL_LOG_TIME);
         p->capa_files |= slice_is(value, COPY_CAPA);
         p->capa_format |= slice_is(value, COPY_FORMAT_CAPA);
         p->capa_format_7 |= slice_is(value, COPY_FORMAT_7_CAPA);
@@ -215,6 +216,7 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     unlink_from(&r->list.strays, p);
     p->listed = true;
     p->hears_log_end = p->capa_log_end;
+    p->hears_log_time = p->capa_log_time;
     p->state = state;
     p->from = p->sent = p->acked = from;
     p->acked_ms = clock_steady_ms();

@@ -98,12 +98,12 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     TRY(e);
     WORDS_STR(request, "REPLCONF", "version", VALKEY_VERSION); /* Redis refuses it, which does no harm */
     TRY(repl_wire_ask(w, request, &line));
-    if (!takes_files(w->repl)) {
-        WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", REPL_LOG_END);
+    if (!takes_files(w->repl)) { /* Redis ignores the capabilities that it does not know */
+        WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", REPL_LOG_END, "capa", REPL_LOG_TIME);
         return repl_wire_ask(w, request, &line);
     }
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa", COPY_FORMAT_7_CAPA,
-              "capa", COPY_FORMAT_8_CAPA, "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END); /* Redis ignores ours */
+              "capa", COPY_FORMAT_8_CAPA, "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END, "capa", REPL_LOG_TIME);
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->replica->receive, &place))
         return OK;

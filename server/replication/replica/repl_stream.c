@@ -13,6 +13,7 @@
 
 #include "base/array.h"
 #include "base/clock.h"
+#include "base/num.h"
 #include "base/spool.h"
 #include "server/client/clients.h"
 #include "server/pubsub/pubsub.h"
@@ -234,6 +235,19 @@ static void transaction_free(struct stream *st)
     st->request_capacity = 0;
 }
 
+/* Takes REPL_LOG_TIME from the stream. ERR_NOT_FOUND: the request is something else. */
+static enum err time_message(struct repl *r, const struct slice *argv, size_t argc)
+{
+    msec_t time_ms;
+
+    if (argc < 3 || !slice_is(argv[0], "replconf") || !slice_is(argv[1], REPL_LOG_TIME))
+        return ERR_NOT_FOUND;
+    if (!num_parse_i64(argv[2], &time_ms) || time_ms < 0)
+        return err_set(ERR_PROTOCOL, "the master sent a malformed time of its log");
+    wal_set_origin_time(r->wal, time_ms);
+    return OK;
+}
+
 /* Takes one request; ERR_AGAIN: more bytes are needed. */
 static enum err step(struct stream *st)
 {
@@ -254,6 +268,8 @@ static enum err step(struct stream *st)
     if (!st->in_multi && !plan->single) {
         enum err e = repl_ready_message(st->repl, a->words.words + q->first, q->argc);
 
+        if (e == ERR_NOT_FOUND)
+            e = time_message(st->repl, a->words.words + q->first, q->argc);
         if (e == ERR_NOT_FOUND && st->synchronous)
             e = repl_sync_message(w, a->words.words + q->first, q->argc);
         if (e != ERR_NOT_FOUND) {
@@ -366,6 +382,7 @@ enum err repl_stream_run(struct repl_wire *w, const struct repl_peer_history *ma
     st.synchronous = repl_sync_stream_begin(r);
     atomic_store(&r->link.state, REPL_LINK_CONNECTED);
     e = follow(&st);
+    wal_set_origin_time(r->wal, 0);
     repl_acks_close(st.acks);
     repl_sync_stream_end(r);
     repl_dialect_end(r);

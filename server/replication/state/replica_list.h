@@ -57,7 +57,7 @@ struct replica {
     lsn_t acked, fsynced;
     msec_t acked_ms;
     struct repl_condition condition; /* from its last acknowledgement */
-    bool capa_log_end;
+    bool capa_log_end, capa_log_time;
     bool standby;               /* it is in the standby region. Set by the first words of its handshake, and constant after PSYNC */
     uint64_t region_generation; /* likewise; 0 if it has named none */
     struct sync_feed sync;
@@ -69,6 +69,8 @@ struct replica {
     /* Feed thread only, once ONLINE */
     lsn_t from;         /* set before it becomes ONLINE: what it has */
     bool hears_log_end; /* capa_log_end at the time of PSYNC */
+    bool hears_log_time;
+    msec_t sent_time_ms; /* of the last frame */
     bool has_begun;
     lsn_t told_log_end;
     struct wal_reader *reader;

@@ -46,6 +46,8 @@ uint64_t repl_text_keys(struct slice info);
 
 /* A capability of a replica, and the message "REPLCONF cairn-log-end <offset>" that it then gets between frames. That is never logged. */
 #define REPL_LOG_END "cairn-log-end"
+/* Likewise "REPLCONF cairn-log-time <Unix ms>", which gives the time of the frames that follow. */
+#define REPL_LOG_TIME "cairn-log-time"
 
 /* What a replica says about itself. */
 struct repl_condition {

@@ -54,11 +54,15 @@ def _() -> None:
         note(single, "single")
         old_name = owners(repository)[0]["id"]
         equal(single.stop(), 0)
-        note(group.start(), "converted")
+        archived(group.start())     # the other nodes lack the log from before their full sync
+        note(first, "converted")
         note(second := group.fail_over(), "handed over")
+        log_start = second.info("replication")["repl_backlog_first_byte_offset"]
         second.kill()
         note(third := group.master(), "master killed")
         group.start()
+        if second.info("replication")["repl_backlog_first_byte_offset"] != log_start:
+            archived(third)         # after a rewind, `second` could not archive that write in its place
         third.wipe()
         note(fourth := group.start(), "master wiped")
         archived(fourth)

@@ -119,3 +119,26 @@ def _() -> None:
         else:
             true("is archived until" in repository.run("restore", f"--until={meanwhile}", "latest", temporary_folder(), status=1), "why")
             equal(list(restored_content(repository, "--until=latest")), [b"a"])
+
+
+@test("writes that only a promoted replica archives are restored by the time when they were made, however late they were replicated")
+def _() -> None:
+    repository = Repository()
+    with Server() as old, Server() as between, Server(**archiving(repository)) as new:
+        for replica, master in ((between, old), (new, between)):
+            follow(replica, master)
+            wait_caught_up(replica, master)
+        repository.backup(old)
+        between.pause()
+        moments = [now()]
+        for key in "ab":
+            must(old, "SET", key, 1)
+            moments.append(now())
+        between.resume()
+        wait_caught_up(new, old)
+        old.kill()
+        must(new, "REPLICAOF", "NO", "ONE")
+        must(new, "SET", "c", 1)
+        moments.append(now())
+        archived(new)
+    equal([b"".join(sorted(restored_content(repository, f"--until={moment}"))) for moment in moments], [b"", b"a", b"ab", b"abc"])
