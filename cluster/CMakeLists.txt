@@ -63,6 +63,11 @@ room(cluster
         plan/rolling.c
         plan/safety.c
         plan/shares.c
+        region/activation.c
+        region/adoption.c
+        region/coverage.c
+        region/region_step.c
+        region/standby.c
         sync/ledger_map.c
         sync/ledger_rules.c
         sync/quorum.c

@@ -32,6 +32,7 @@
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/inherit.h"
 #include "cluster/placement/spread.h"
+#include "cluster/region/region_step.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/ledger_rules.h"
 #include "cluster/sync/round.h"
@@ -107,6 +108,7 @@ enum err cluster_new(const struct cluster_options *options, struct cluster **out
     c->failover = xcalloc(1, sizeof *c->failover);
     c->ownership = xcalloc(1, sizeof *c->ownership);
     c->sync = xcalloc(1, sizeof *c->sync);
+    c->region = region_state_new(options);
     c->print_conf = nodes_conf_print;
     rng_seed(&c->rng, options->seed);
     c->config = options->config;
@@ -149,6 +151,7 @@ void cluster_free(struct cluster *c)
     free(c->failover);
     free(c->ownership);
     free(c->sync);
+    region_state_free(c->region);
     group_core_free(c->group);
     free(c);
 }
@@ -220,7 +223,7 @@ bool cluster_must_catch_up(const struct cluster *c)
     const struct node *master = c->myself->master;
     bool is_suspect;
 
-    if (master == NULL || !c->repl_link_up)
+    if (master == NULL || !c->repl_link_up || node_is_standby(c->myself))
         return false;
     if (c->failover->manual.end != 0 || c->failover->succession.offers)
         return true;
@@ -239,7 +242,7 @@ bool cluster_slot_is_open(const struct cluster *c, slot_t slot)
 /* What lies in the store against what nodes.conf says (docs/internals/cluster.md, S8). */
 static void check_data(struct cluster *c)
 {
-    if (!node_is_master(c->myself) || c->keys.count == NULL || cluster_is_group(c))
+    if (!node_is_master(c->myself) || c->keys.count == NULL || cluster_is_group(c) || node_is_standby(c->myself) || c->region->displaced)
         return;
     for (unsigned s = 0; s < SLOTS; s++) {
         struct node *owner = c->owner[s];
@@ -427,6 +430,9 @@ static void handle(struct cluster *c, const struct cluster_event *event)
     case CLUSTER_EVENT_GROUP_FAILOVER:
         command_error(c, "FAILOVER not allowed in cluster mode.");
         break;
+    case CLUSTER_EVENT_REGION:
+        region_on_event(c, event->region);
+        break;
     }
 }
 
@@ -490,8 +496,11 @@ static void finish(struct cluster *c, bool lazy)
     if (c->state_due)
         state_changed = state_update(c);
     c->state_due = false;
+    if (c->map_due || c->tick_time == c->now)
+        region_report(c);
     say_promotion(c);
     sync_driver_say(c);
+    region_send(c);
     round_send(c);
     if (cluster_is_group(c))
         group_send(c);
@@ -533,6 +542,7 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
     if (!voter && node_is_voter(c->myself) &&
         (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM))
         state_begin_lease(c);
+    region_run(c, event->type);
     if (cluster_is_group(c))
         group_run(c, event->type);
     resign_run(c);

@@ -20,6 +20,7 @@
 #include "cluster/ownership/epoch.h"
 #include "cluster/placement/repair_pause.h"
 #include "cluster/placement/spread.h"
+#include "cluster/region/adoption.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_role.h"
@@ -118,6 +119,13 @@ static bool refuse_last_copy(struct cluster *c)
     return true;
 }
 
+static bool refuse_pinned(struct cluster *c)
+{
+    if (c->region->pinned || c->yielded)
+        command_error(c, "A promotion or switchover is in progress. See CLUSTER REGION STATUS");
+    return c->region->pinned || c->yielded;
+}
+
 static void reset(struct cluster *c, struct words w)
 {
     bool hard = w.count == 1 && slice_is(w.at[0], "hard"), had_record = c->sync->own != NULL;
@@ -132,16 +140,16 @@ static void reset(struct cluster *c, struct words w)
         command_error(c, "syntax error");
         return;
     }
-    if (node_is_master(me) && cluster_has_keys(c)) {
+    if (node_is_master(me) && cluster_has_keys(c) && !c->region->displaced) {
         command_error(c, "CLUSTER RESET can't be called with master nodes containing keys");
         return;
     }
-    if (refuse_last_copy(c))
+    if (refuse_last_copy(c) || refuse_pinned(c))
         return;
     sync_leave(c);
     manual_reset(c);
     election_cancel(c);
-    if (!node_is_master(me)) {
+    if (!node_is_master(me) || c->region->displaced) {
         role_promote(c);
         c->flush_due = true;
     }
@@ -174,6 +182,7 @@ static void reset(struct cluster *c, struct words w)
         rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
         node_set_shard_id(c, me, id);
     }
+    adoption_reset(c);
     c->left_due = true;
     command_done(c);
 }
@@ -235,13 +244,15 @@ static void replicate(struct cluster *c, struct words w)
         return;
     }
     n = command_known_node(c, w.at[0]);
-    if (n == NULL)
+    if (n == NULL || refuse_pinned(c))
         return;
     if (n == me) {
         command_error(c, "Can't replicate myself");
     } else if (!node_is_master(n)) {
         command_error(c, "I can only replicate a master, not a replica.");
-    } else if (node_is_master(me) && (me->slot_count > 0 || cluster_has_keys(c))) {
+    } else if (node_is_standby(n)) {
+        command_error(c, "That node is a standby node. Replicate a master of the active region");
+    } else if (node_is_master(me) && (me->slot_count > 0 || (cluster_has_keys(c) && !c->region->displaced))) {
         command_error(c, "To set a master the node must be empty and without assigned slots.");
     } else if (!c->replication) {
         command_error(c, "this node cannot replicate yet");
@@ -262,6 +273,10 @@ static void failover(struct cluster *c, struct words w)
         reply_words(c, "FAILOVER");
     else if (w.count == 1 && !force && !takeover)
         command_error(c, "syntax error");
+    else if (node_is_standby(me))
+        command_error(c, "A standby node cannot take over. Use cairn-cluster switchover or cairn-cluster promote");
+    else if (refuse_pinned(c))
+        return;
     else if (!sync_is_electable(c, me))
         command_error(c, "not in the in-sync set");
     else if (takeover && !sync_is_active(c) && stepdown_accept_loss(c))

@@ -88,9 +88,12 @@ static void change_slots(struct cluster *c, const uint8_t *named, bool del)
 
 static bool refuse_replica(struct cluster *c, const char *name)
 {
-    if (node_is_master(c->myself))
+    if (!node_is_master(c->myself))
+        command_error(c, "Please use %s only with masters.", name);
+    else if (node_is_standby(c->myself))
+        command_error(c, "A standby node cannot own slots");
+    else
         return false;
-    command_error(c, "Please use %s only with masters.", name);
     return true;
 }
 
@@ -169,7 +172,7 @@ static void set_migrating(struct cluster *c, slot_t slot, struct slice id)
         command_error(c, "I'm not the owner of hash slot %u", slot);
     else if (n == NULL)
         command_error(c, "I don't know about node %.*s", WORD(id));
-    else if (node_is(n, NODE_REPLICA | NODE_HANDSHAKE))
+    else if (node_is(n, NODE_REPLICA | NODE_HANDSHAKE | NODE_STANDBY))
         command_error(c, "Target node is not a master");
     else if (n == c->myself)
         command_error(c, "I'm already the owner of hash slot %u", slot);
@@ -187,7 +190,7 @@ static void set_importing(struct cluster *c, slot_t slot, struct slice id)
         command_error(c, "I'm already the owner of hash slot %u", slot);
     else if (n == NULL)
         command_error(c, "I don't know about node %.*s", WORD(id));
-    else if (node_is(n, NODE_REPLICA | NODE_HANDSHAKE) || n == c->myself)
+    else if (node_is(n, NODE_REPLICA | NODE_HANDSHAKE | NODE_STANDBY) || n == c->myself)
         command_error(c, "Target node is not a master");
     else if (!refuse_dropping(c, slot)) {
         slots_set_importing(c, slot, n);
@@ -202,7 +205,7 @@ static void set_node(struct cluster *c, slot_t slot, struct slice id)
 
     if (n == NULL)
         return;
-    if (!node_is_master(n)) {
+    if (!node_is_master(n) || node_is_standby(n)) {
         command_error(c, "Target node is not a master");
         return;
     }

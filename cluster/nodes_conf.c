@@ -9,6 +9,7 @@
  *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [lostSince N] [copyId N]
  *       [syncSalt N] [syncRecords promise/record,...] [changedShard 1] [meet-id 1]... [groupKind new|data|witness]
  *       [lostFirst N lostLast N] [spreadPauseEnd N] [repairPause N] [repairHold N repairHoldEnd N]
+ *       [activation text] [displaced 1]
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
  *     The bracketed ones are ours; Redis skips variables that it does not know.
@@ -29,6 +30,7 @@
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/inherit.h"
 #include "cluster/placement/repair_pause.h"
+#include "cluster/region/region_step.h"
 #include "cluster/sync/witness.h"
 
 enum { LINE_BYTES_USUAL = 224, FIELDS_MIN = 8, LOADED = 1u << 15 };
@@ -39,6 +41,7 @@ static const struct {
 } flag_names[] = {
     {NODE_MYSELF, "myself"}, {NODE_MASTER, "master"},       {NODE_REPLICA, "slave"}, {NODE_PFAIL, "fail?"},
     {NODE_FAIL, "fail"},     {NODE_HANDSHAKE, "handshake"}, {NODE_NOADDR, "noaddr"}, {NODE_NOFAILOVER, "nofailover"},
+    {NODE_STANDBY, "standby"},
 };
 
 /* ---- Print ---- */
@@ -58,12 +61,12 @@ static void print_number(const char *before, uint64_t number, struct buf *out)
     buf_append(out, digits, num_format_u64(digits, number));
 }
 
-static void print_flags(const struct node *n, struct buf *out)
+static void print_flags(unsigned flags, struct buf *out)
 {
     size_t start = out->size;
 
     for (size_t i = 0; i < sizeof flag_names / sizeof flag_names[0]; i++)
-        if (n->flags & flag_names[i].flag)
+        if (flags & flag_names[i].flag)
             print_text(out->size > start ? "," : "", flag_names[i].name, out);
     if (out->size == start)
         buf_append_str(out, "noflags");
@@ -89,8 +92,9 @@ static void print_slots(const struct cluster *c, const struct node *n, struct bu
     }
 }
 
-void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool aux, unsigned client, struct buf *out)
+void nodes_conf_print_node(const struct cluster *c, const struct node *n, enum nodes_conf_style style, unsigned client, struct buf *out)
 {
+    const bool aux = style == NODES_CONF_FILE, with_region = style != NODES_CONF_REDIS;
     const struct cluster_announce *announce = announce_of(n);
     uint16_t port = aux ? node_base_port(c, n) : announce_port(&announce->address, client, n->port, n->tls_port);
     bool connected = n == c->myself || (n->out != NULL && n->out->connected);
@@ -99,7 +103,7 @@ void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool a
     print_text(" ", aux ? n->ip : announce_ip(&announce->address, client, n->ip), out);
     print_number(":", port, out);
     print_number("@", n->bus_port, out);
-    if (n->hostname[0] != '\0' || aux)
+    if (n->hostname[0] != '\0' || with_region)
         print_text(",", n->hostname, out);
     if (aux) {
         print_number(c->config.tls_cluster ? ",tcp-port=" : ",tls-port=", node_second_port(c, n), out);
@@ -108,8 +112,10 @@ void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool a
         announce_print(announce, out);
         print_text(",shard-id=", n->shard_id, out);
     }
+    if (with_region && n->region[0] != '\0')
+        print_text(",region=", n->region, out);
     buf_append_byte(out, ' ');
-    print_flags(n, out);
+    print_flags(with_region ? n->flags : n->flags & ~(unsigned)NODE_STANDBY, out);
     print_text(" ", n->master != NULL ? n->master->id : "-", out);
     print_number(" ", (uint64_t)n->ping_sent, out);
     print_number(" ", (uint64_t)n->pong_received, out);
@@ -132,7 +138,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
     for (size_t i = 0; i < c->node_count; i++) {
         if (node_is(c->nodes[i], NODE_HANDSHAKE))
             continue;
-        nodes_conf_print_node(c, c->nodes[i], true, 0, out);
+        nodes_conf_print_node(c, c->nodes[i], NODES_CONF_FILE, 0, out);
         buf_append_byte(out, '\n');
     }
     buf_append_format(out, "vars currentEpoch %llu lastVoteEpoch %llu", (unsigned long long)c->current_epoch,
@@ -166,6 +172,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
     handshake_print_meets(c, out);
     ballot_print(c, out);
     witness_print(c, out);
+    region_print(c, out);
     if (cluster_is_group(c))
         group_print(c, out);
     buf_append_byte(out, '\n');
@@ -257,6 +264,8 @@ static bool parse_aux(struct node *n, struct slice pair)
         return parse_id(value, n->shard_id);
     if (slice_equal(name, SLICE_LITERAL("nodename")))
         return copy_text(value, CLUSTER_NAME_SIZE, codec_nodename_valid, n->nodename);
+    if (slice_equal(name, SLICE_LITERAL("region")))
+        return copy_text(value, sizeof n->region, codec_region_valid, n->region);
     if (slice_equal(name, SLICE_LITERAL("tls-port")))
         return parse_u16(value, UINT16_MAX, &n->tls_port);
     if (slice_equal(name, SLICE_LITERAL("tcp-port"))) {
@@ -467,7 +476,7 @@ static bool parse_variable(struct cluster *c, struct slice name, struct slice te
     else if (slice_equal(name, SLICE_LITERAL("syncRecords")))
         *good = witness_parse(c, text);
     else
-        return false;
+        return region_parse(c, name, text, good);
     return true;
 }
 

@@ -16,7 +16,13 @@ void nodes_conf_print(const struct cluster *c, struct buf *out);
  */
 enum err nodes_conf_load(struct cluster *c, struct slice text) WARN_UNUSED;
 
-/* One line without its end. aux: with the auxiliary fields of nodes.conf; client: enum announce_client (not with aux). */
-void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool aux, unsigned client, struct buf *out);
+enum nodes_conf_style {
+    NODES_CONF_REDIS,   /* CLUSTER NODES */
+    NODES_CONF_REGIONS, /* the same with the region and the flag "standby" */
+    NODES_CONF_FILE,    /* with all auxiliary fields */
+};
+
+/* One line without its end. client: enum announce_client; it is ignored for the file. */
+void nodes_conf_print_node(const struct cluster *c, const struct node *n, enum nodes_conf_style style, unsigned client, struct buf *out);
 
 #endif

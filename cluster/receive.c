@@ -4,6 +4,7 @@
  * (1) Nothing is used before codec_check said OK.
  * (2) Any step here may close the link or remove a node; so the link is looked up again by its id after such a step.
  * (3) Only a known sender changes anything, apart from MEET, which starts a handshake.
+ * (4) A node of another generation is answered like a stranger. Only its region, its address and its REGION messages are read.
  */
 #include "cluster/bus/gossip.h"
 #include "cluster/bus/handshake.h"
@@ -28,6 +29,8 @@
 #include "cluster/ownership/missed_claim.h"
 #include "cluster/ownership/update.h"
 #include "cluster/placement/spread.h"
+#include "cluster/region/adoption.h"
+#include "cluster/region/region_step.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_role.h"
@@ -51,6 +54,7 @@ static void apply_header(struct cluster *c, struct incoming *in)
 {
     struct node *n = in->sender;
 
+    region_on_header(c, n, &in->h);
     n->data_received = c->now;
     n->repl_offset = in->h.offset;
     n->features = in->h.features;
@@ -138,7 +142,7 @@ static void apply_role(struct cluster *c, struct incoming *in)
     master = node_find(c, in->h.master);
     if (master == n || (master != NULL && node_is(master, NODE_HANDSHAKE)))
         master = NULL;
-    if (master != NULL && sync_role_names_successor(c, n, master, &in->h)) {
+    if (master != NULL && !node_is_hidden(c, n) && sync_role_names_successor(c, n, master, &in->h)) {
         struct codec_update u = {.config_epoch = in->h.config_epoch, .slots = in->h.slots};
 
         memcpy(u.id, master->id, sizeof u.id);
@@ -153,7 +157,7 @@ static void apply_slots(struct cluster *c, struct incoming *in)
     static const uint8_t none[SLOT_BYTES]; /* what a replica claims is its master's */
     struct node *n = in->sender, *claimant = node_is_master(n) ? n : n->master;
 
-    if (!node_is_master(n) && in->ext.has_shard_id)
+    if (!node_is_master(n) && !node_is_standby(n) && in->ext.has_shard_id)
         sync_role_on_replica(c, n, &in->h);
     if (claimant == NULL)
         return;
@@ -302,6 +306,24 @@ static void receive_sync(struct cluster *c, struct incoming *in)
         witness_on_request(c, in->sender, l, &in->h, &body);
 }
 
+static void receive_region(struct cluster *c, struct incoming *in)
+{
+    struct codec_region body;
+
+    codec_read_region(in->bytes, &body);
+    region_on_message(c, in->sender, link_find(c, in->link), &body);
+}
+
+/* A standby node has no say in the failures, elections and slots of the active region. */
+static bool is_overruled(const struct cluster *c, const struct incoming *in)
+{
+    unsigned type = in->h.type;
+
+    if (!node_is_hidden(c, in->sender) || region_has_bug(c, REGION_BUG_STANDBY_STANDS))
+        return false;
+    return type == CODEC_FAIL || type == CODEC_SUSPECT || type == CODEC_UPDATE || type == CODEC_AUTH_REQUEST || type == CODEC_MFSTART;
+}
+
 static void dispatch(struct cluster *c, struct incoming *in)
 {
     switch (in->h.type) {
@@ -313,7 +335,7 @@ static void dispatch(struct cluster *c, struct incoming *in)
     default:
         break;
     }
-    if (in->sender == NULL)
+    if (in->sender == NULL || is_overruled(c, in))
         return;
     switch (in->h.type) {
     case CODEC_FAIL:
@@ -349,6 +371,9 @@ static void dispatch(struct cluster *c, struct incoming *in)
     case CODEC_SYNC_ANSWER:
         receive_sync(c, in);
         break;
+    case CODEC_REGION:
+        receive_region(c, in);
+        break;
     default: /* MODULE: nothing to do */
         break;
     }
@@ -376,6 +401,35 @@ static void answer_claim(struct cluster *c, const struct incoming *in)
 
     if (l != NULL && link_is_inbound(l) && n != NULL)
         message_answer_claim(c, l, claim_agreed(c, n, &in->open));
+}
+
+/* Rule 4. A PONG is counted, because answers are matched to PINGs by their order, but it renews no lease. */
+static void receive_other_generation(struct cluster *c, struct link *l, struct incoming *in)
+{
+    if (!link_is_inbound(l) && is_ping_like(in->h.type)) {
+        if (!handshake_on_reply(c, l, &in->h))
+            return;
+        in->sender = known_sender(c, in->h.sender);
+        l->pongs++;
+        l->unanswered -= l->unanswered > 0;
+    } else if (in->h.type == CODEC_PING || in->h.type == CODEC_MEET) {
+        handshake_on_ping(c, l, &in->h, node_find(c, in->h.sender) != NULL);
+        if (in->sender != NULL && !cluster_is_group(c))
+            handshake_update_address(c, in->sender, l, &in->h);
+        message_send_ping(c, l, CODEC_PONG);
+    }
+    if (in->sender == NULL)
+        return;
+    region_on_header(c, in->sender, &in->h);
+    if (in->h.type == CODEC_REGION)
+        receive_region(c, in);
+}
+
+/* It follows the PONG, by which a new node comes to know this one. Redis would log a message of an unknown type. */
+static void offer_activation(struct cluster *c, const struct incoming *in)
+{
+    if (in->h.generation < c->generation && in->h.features != 0 && is_ping_like(in->h.type))
+        adoption_offer(c, link_find(c, in->link));
 }
 
 void receive(struct cluster *c, link_t link, struct slice bytes)
@@ -415,6 +469,11 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
         if (in.sender != NULL)
             in.sender->takes_ipv4 = l->takes_ipv4;
     }
+    if (!region_accepts(c, &in.h)) {
+        receive_other_generation(c, l, &in);
+        offer_activation(c, &in);
+        return;
+    }
     if (link_is_inbound(l)) {
         if (in.sender != NULL)
             link_tie(c, l, in.sender);
@@ -442,4 +501,5 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     dispatch(c, &in);
     if ((in.h.type == CODEC_PING || in.h.type == CODEC_MEET) && in.open.slots != NULL)
         answer_claim(c, &in);
+    offer_activation(c, &in);
 }

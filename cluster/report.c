@@ -26,7 +26,17 @@
 void report_nodes(const struct cluster *c, unsigned client, struct buf *out)
 {
     for (size_t i = 0; i < c->node_count; i++) {
-        nodes_conf_print_node(c, c->nodes[i], false, client, out);
+        if (node_is_hidden(c, c->nodes[i]))
+            continue;
+        nodes_conf_print_node(c, c->nodes[i], NODES_CONF_REDIS, client, out);
+        buf_append_byte(out, '\n');
+    }
+}
+
+void report_region_nodes(const struct cluster *c, unsigned client, struct buf *out)
+{
+    for (size_t i = 0; i < c->node_count; i++) {
+        nodes_conf_print_node(c, c->nodes[i], NODES_CONF_REGIONS, client, out);
         buf_append_byte(out, '\n');
     }
 }
@@ -41,9 +51,9 @@ enum err report_replicas(const struct cluster *c, struct slice id, unsigned clie
     if (!node_is_master(master))
         return err_set(ERR_INVALID, "ERR The specified node is not a master");
     for (size_t i = 0; i < c->node_count; i++) {
-        if (c->nodes[i]->master != master)
+        if (c->nodes[i]->master != master || node_is_hidden(c, c->nodes[i]))
             continue;
-        nodes_conf_print_node(c, c->nodes[i], false, client, out);
+        nodes_conf_print_node(c, c->nodes[i], NODES_CONF_REDIS, client, out);
         buf_append_byte(out, '\n');
     }
     return OK;
@@ -54,7 +64,7 @@ void report_counts(const struct cluster *c, struct report_counts *out)
     *out = (struct report_counts){
         .ok = c->ok,
         .slots_assigned = c->assigned_count,
-        .known_nodes = (unsigned)c->node_count,
+        .known_nodes = (unsigned)c->node_count - (node_is_standby(c->myself) ? 0 : c->standby_count),
         .size = node_voters(c),
         .current_epoch = c->current_epoch,
         .my_epoch = node_effective_epoch(c->myself),
@@ -147,11 +157,11 @@ static size_t append_owner(const struct cluster *c, const struct node *owner, st
     size_t first = r->node_count;
 
     APPEND(r->nodes, r->node_count, describe(c, owner));
-    for (size_t i = 0; i < c->node_count && owner->replica_count > 0; i++) {
+    for (size_t i = 0; i < c->node_count && (owner->replica_count > 0 || node_is_standby(c->myself)); i++) {
         const struct node *n = c->nodes[i];
         uint64_t offset = n == c->myself ? cluster_my_offset(c) : n->repl_offset;
 
-        if (n->master == owner && !node_is(n, NODE_FAIL) && offset != 0)
+        if (n->master == owner && !node_is(n, NODE_FAIL) && offset != 0 && !node_is_hidden(c, n))
             APPEND(r->nodes, r->node_count, describe(c, n));
     }
     return first;
@@ -204,6 +214,8 @@ void report_shards(const struct cluster *c, struct report_shards *r)
     bool *seen = xcalloc(c->node_count, sizeof *seen);
 
     *r = (struct report_shards){0};
+    for (size_t i = 0; i < c->node_count; i++)
+        seen[i] = node_is_hidden(c, c->nodes[i]);
     for (size_t i = 0; i < c->node_count; i++) {
         struct report_shard shard = {c->nodes[i]->shard_id, r->range_count, 0, r->node_count, 0};
 

@@ -13,6 +13,9 @@
 /* CLUSTER NODES: one line a node, each ended by "\n". client: bits of enum announce_client. */
 void report_nodes(const struct cluster *c, unsigned client, struct buf *out);
 
+/* CLUSTER REGION NODES: the lines of CLUSTER NODES for both regions, with ",hostname,region=NAME" and the flag "standby". */
+void report_region_nodes(const struct cluster *c, unsigned client, struct buf *out);
+
 /* CLUSTER INFO: "\r\n" lines in Redis' order. */
 void report_info(const struct cluster *c, struct buf *out);
 

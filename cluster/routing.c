@@ -8,6 +8,7 @@
 #include "cluster/failover/failover_state.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
+#include "cluster/region/region_step.h"
 #include "cluster/sync/sync_shard.h"
 
 #include <stdio.h>
@@ -29,6 +30,7 @@ static void copy_node(const struct node *n, struct routing_node *out)
     out->replica = !node_is_master(n);
     out->old_replica = sync_is_old_replica(n);
     out->failed = node_is(n, NODE_FAIL);
+    out->standby = node_is_standby(n);
 }
 
 /* Neighbours mostly have one owner. */
@@ -65,7 +67,11 @@ void cluster_map(struct cluster *c, struct cluster_map *out)
     out->replica = !node_is_master(c->myself);
     out->unknown_to_master = out->replica && c->bus->contact.is_unknown;
     out->changed_shard = c->failover->changed_shard;
-    out->reads_when_down = c->config.allow_reads_when_down;
+    out->standby = node_is_standby(c->myself);
+    out->has_standby = c->standby_count > 0;
+    out->generation = c->generation;
+    region_held_slots(c, out->held);
+    out->reads_when_down = c->config.allow_reads_when_down && !c->yielded;
     out->pubsubshard_when_down = c->config.allow_pubsubshard_when_down;
     out->preferred_endpoint = c->config.preferred_endpoint;
     out->myself = index_of(c->myself);
@@ -140,7 +146,8 @@ enum routing_verdict routing_decide(const struct cluster_map *map, const struct 
         return decide_importing(r);
     if (mine)
         return r->write && map->claimed_count > 0 && bit_get(map->claimed, r->slot) ? ROUTING_CLAIMED : ROUTING_SERVE;
-    if (map->replica && owner == map->my_master && (r->readonly || r->shard_channel) && !r->write)
+    if (map->replica && owner == map->my_master && !r->write &&
+        (r->shard_channel || (r->readonly && (!map->standby || bit_get(map->held, r->slot)))))
         return ROUTING_SERVE;
     *node = owner;
     return ROUTING_MOVED;

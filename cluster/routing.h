@@ -21,6 +21,7 @@ struct routing_node {
     bool replica;
     bool old_replica; /* it is a replica of this node that cannot keep the record of an in-sync set */
     bool failed;
+    bool standby;
 };
 
 struct cluster_map {
@@ -29,6 +30,9 @@ struct cluster_map {
     bool replica;     /* this node is a replica of nodes[my_master] */
     bool unknown_to_master; /* that master does not know this replica, which therefore could not take over */
     bool changed_shard;     /* any data of this replica is still that of its former shard */
+    bool standby;           /* this node is outside the active region */
+    bool has_standby;       /* some node is */
+    uint64_t generation;
     bool reads_when_down;
     bool pubsubshard_when_down;
     enum cluster_endpoint preferred_endpoint;
@@ -40,6 +44,7 @@ struct cluster_map {
     uint16_t migrating[SLOTS]; /* to which node */
     uint16_t importing[SLOTS]; /* from which node */
     uint8_t claimed[SLOTS / 8];
+    uint8_t held[SLOTS / 8]; /* on a standby node: the slots that are complete in its data */
     struct routing_node *nodes;
     size_t node_count;
 };

@@ -185,6 +185,28 @@ static enum err cluster(void *context, struct config *c)
     return OK;
 }
 
+struct region_change {
+    const char *name, *refusal;
+};
+
+static void judge_region(void *context, struct cluster *core)
+{
+    struct region_change *change = context;
+
+    change->refusal = region_refuses_name(core, change->name);
+}
+
+static enum err region(void *context, struct config *c)
+{
+    struct buf text = {0};
+    struct region_change change = {.name = config_string(c, "region", &text)};
+
+    if (cluster_of(context) != NULL)
+        cluster_service_read(cluster_of(context), judge_region, &change);
+    buf_free(&text);
+    return change.refusal != NULL ? err_set(ERR_INVALID, "%s", change.refusal) : cluster(context, c);
+}
+
 static enum err source(void *context, struct config *c)
 {
     struct buf text = {0};
@@ -329,6 +351,7 @@ void settings_watch(struct node *n, struct config *c)
         {"cluster-announce-client-port", CONFIG_APPLY, cluster},
         {"cluster-announce-client-tls-port", CONFIG_APPLY, cluster},
         {"availability-zone", CONFIG_APPLY, cluster},
+        {"region", CONFIG_APPLY, region},
         {"cluster-preferred-endpoint-type", CONFIG_APPLY, cluster},
         {"cluster-replica-validity-factor", CONFIG_APPLY, cluster},
         {"cluster-migration-barrier", CONFIG_APPLY, cluster},

@@ -161,6 +161,7 @@ void options_cluster(struct config *c, struct cluster_config *out)
     out->allow_reads_when_down = config_bool(c, "cluster-allow-reads-when-down");
     out->allow_pubsubshard_when_down = config_bool(c, "cluster-allow-pubsubshard-when-down");
     group_settings_read(c, &out->group);
+    copy_text(c, "region", out->region, sizeof out->region);
     out->lazy_setslot = options_fsync(c) != WAL_FSYNC_ALWAYS;
 }
 

@@ -11,6 +11,12 @@ enum {
     BLACKLIST_TTL_MS = 60000,
 };
 
+/* The published bytes that a node of the other region has not confirmed, before and after the PING with that number. */
+struct link_window {
+    uint64_t ping;
+    size_t bytes_before, bytes_after;
+};
+
 struct link {
     link_t id;
     struct node *node; /* outbound: always; inbound: once the sender is known */
@@ -24,6 +30,7 @@ struct link {
     uint64_t claim_mark;            /* of them, PINGs from before this node's open claim: claim.h */
     msec_t asked;                   /* the first PING since the last PONG on it; 0: all are answered */
     unsigned unanswered;            /* outbound: PINGs and MEETs without their PONG, which come in order */
+    struct link_window window;
     struct buf published;           /* while it connects: whole messages, sent when it is up */
     char peer_ip[CLUSTER_IP_SIZE];  /* inbound only */
     char local_ip[CLUSTER_IP_SIZE]; /* inbound only */

@@ -8,6 +8,7 @@
  * (3) Only a known sender adds nodes, and never one that was forgotten here within the last minute.
  * (4) Unlike Redis, it includes nodes without an address. A master loses its address when a node with an empty disk answers there. If
  *     nobody reported it, it would never be marked FAIL, and its replica would never take over.
+ * (5) The standby may have missed a CLUSTER FORGET. It introduces no node to the active region that is down or has been reset.
  */
 #include "cluster/bus/gossip.h"
 
@@ -85,6 +86,12 @@ static unsigned write_failing(struct cluster *c, struct buf *b, unsigned room)
     return count;
 }
 
+/* Rule 5. A node that has been reset still answers, but no longer connects. */
+static bool may_have_left(const struct cluster *c, const struct node *n)
+{
+    return node_is_standby(c->myself) && (n->in == NULL || c->now - n->in->data_received > c->config.node_timeout_ms);
+}
+
 unsigned gossip_write(struct cluster *c, struct buf *b)
 {
     size_t known = c->node_count;
@@ -105,7 +112,7 @@ unsigned gossip_write(struct cluster *c, struct buf *b)
         struct node *n = c->nodes[rng_below(&c->rng, known)];
 
         if (node_is(n, NODE_MYSELF | NODE_PFAIL | NODE_HANDSHAKE) || n->stamp == c->bus->gossip_stamp ||
-            (n->out == NULL && n->slot_count == 0))
+            (n->out == NULL && n->slot_count == 0) || may_have_left(c, n))
             continue;
         write_entry(c, b, n);
         count++;
@@ -143,12 +150,15 @@ static void learn_health(struct cluster *c, struct node *sender, struct node *n,
 
 static void learn_node(struct cluster *c, struct node *sender, const struct codec_gossip *g)
 {
+    unsigned standby = sender->generation > 0 ? NODE_STANDBY : 0; /* Valkey may have another use for this bit */
     struct node *n;
 
+    if (node_is_hidden(c, sender) && (g->flags & (NODE_PFAIL | NODE_FAIL)) != 0)
+        return;
     if ((g->flags & (NODE_NOADDR | NODE_HANDSHAKE)) != 0 || g->ip[0] == '\0' || handshake_forgotten(c, g->id) ||
         c->node_count >= NODES_MAX)
         return;
-    n = node_add(c, g->id, g->flags & (NODE_MASTER | NODE_REPLICA | NODE_FAIL | NODE_NOFAILOVER | NODE_MIGRATE_TO));
+    n = node_add(c, g->id, g->flags & (NODE_MASTER | NODE_REPLICA | NODE_FAIL | NODE_NOFAILOVER | NODE_MIGRATE_TO | standby));
     if (node_is(n, NODE_MASTER))
         n->flags &= (uint16_t)~NODE_REPLICA;
     if (node_is(n, NODE_FAIL))
@@ -167,7 +177,7 @@ void gossip_read(struct cluster *c, struct node *sender, const struct codec_head
         if (!codec_read_gossip(message, i, &g))
             continue;
         n = node_find(c, g.id);
-        if (n == c->myself || n == sender)
+        if (n == c->myself || n == sender || (n != NULL && node_is_hidden(c, sender) && !node_is_standby(n)))
             continue;
         if (n != NULL)
             learn_health(c, sender, n, &g);

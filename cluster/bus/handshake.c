@@ -142,6 +142,8 @@ void handshake_follow_address(struct cluster *c)
     for (size_t i = 1; i < c->node_count && learns_own_address(c); i++) {
         const struct link *l = c->nodes[i]->in;
 
+        if (node_is_hidden(c, c->nodes[i])) /* another region may reach this node at an address that its clients cannot use */
+            continue;
         if (l == NULL || l->local_ip[0] == '\0' || c->now - l->data_received > c->config.node_timeout_ms)
             continue;
         if (strcmp(l->local_ip, c->myself->ip) == 0) {

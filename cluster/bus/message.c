@@ -47,8 +47,10 @@ static void begin(struct cluster *c, struct buf *b, enum codec_type type, unsign
         .config_epoch = owner->config_epoch,
         .offset = cluster_my_offset(c),
         .slots = slots != NULL ? slots : owner->slots,
+        .generation = c->generation,
     };
 
+    memcpy(h.region, me->region, sizeof h.region);
     memcpy(h.sender, me->id, sizeof h.sender);
     if (me->master != NULL)
         memcpy(h.master, me->master->id, sizeof h.master);
@@ -225,6 +227,21 @@ void message_broadcast_suspect(struct cluster *c, const struct node *late)
     }
 }
 
+/* A slow link between the regions must not queue without limit. The answer to a PING confirms everything that was sent before it. */
+static void publish_across(struct cluster *c, struct link *l, enum codec_type type, struct slice message)
+{
+    if (l->pongs >= l->window.ping)
+        l->window.bytes_before = 0;
+    if (l->window.bytes_before + l->window.bytes_after >= MESSAGE_WINDOW_BYTES && l->window.bytes_before > 0)
+        return;
+    send_on(c, l, type, message);
+    l->window.bytes_after += message.size;
+    if (l->window.bytes_before == 0 && l->window.bytes_after >= MESSAGE_WINDOW_BYTES / 8) {
+        message_send_ping(c, l, CODEC_PING);
+        l->window = (struct link_window){.ping = l->pings, .bytes_before = l->window.bytes_after};
+    }
+}
+
 void message_publish(struct cluster *c, struct slice channel, struct slice bytes, bool sharded)
 {
     enum codec_type type = sharded ? CODEC_PUBLISH_SHARD : CODEC_PUBLISH;
@@ -242,7 +259,9 @@ void message_publish(struct cluster *c, struct slice channel, struct slice bytes
 
         if (n->out == NULL || node_is(n, NODE_HANDSHAKE) || (sharded && !node_same_shard(n, c->myself)))
             continue;
-        if (n->out->connected)
+        if (n->out->connected && node_is_standby(n) != node_is_standby(c->myself))
+            publish_across(c, n->out, type, message);
+        else if (n->out->connected)
             send_on(c, n->out, type, message);
         else if (n->out->published.size + message.size <= MESSAGE_KEPT_BYTES_MAX)
             buf_append_slice(&n->out->published, message);
@@ -314,6 +333,18 @@ void message_send_sync(struct cluster *c, const struct link *l, enum codec_type 
     begin(c, &b, type, 0, NULL);
     codec_write_sync(&b, body);
     send_on(c, l, type, end(c, &b, 0, 0));
+}
+
+bool message_send_region(struct cluster *c, const struct link *l, unsigned kind, struct slice bytes)
+{
+    struct buf b = {0};
+
+    if (l == NULL || !l->connected)
+        return false;
+    begin(c, &b, CODEC_REGION, 0, NULL);
+    codec_write_region(&b, &(struct codec_region){kind, bytes});
+    send_on(c, l, CODEC_REGION, end(c, &b, 0, 0));
+    return true;
 }
 
 void message_send_hello(struct cluster *c, link_t link, enum codec_type type, struct slice hello)

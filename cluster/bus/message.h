@@ -23,6 +23,8 @@ void message_broadcast_suspect(struct cluster *c, const struct node *late); /* t
 
 /* A link that is still connecting keeps the messages that fit into MESSAGE_KEPT_BYTES_MAX, for message_send_published. */
 enum { MESSAGE_KEPT_BYTES_MAX = 4 << 20 };
+/* Messages to a node of the other region are dropped while it has not confirmed so many bytes of earlier ones. */
+enum { MESSAGE_WINDOW_BYTES = 8 << 20 };
 void message_publish(struct cluster *c, struct slice channel, struct slice bytes, bool sharded);
 void message_send_published(struct cluster *c, struct link *l);
 
@@ -39,6 +41,9 @@ void message_send_denial(struct cluster *c, struct node *to, uint64_t epoch);
 
 /* SYNC_ASK, SYNC_STORE or SYNC_ANSWER. */
 void message_send_sync(struct cluster *c, const struct link *l, enum codec_type type, const struct codec_sync *body);
+
+/* A REGION message; kind is an enum region_message_kind. False if `l` is NULL or not connected. */
+bool message_send_region(struct cluster *c, const struct link *l, unsigned kind, struct slice bytes);
 
 /* A PING or PONG that carries only the hello of a group. The link is connected, and need not be one of link.h. */
 void message_send_hello(struct cluster *c, link_t link, enum codec_type type, struct slice hello);

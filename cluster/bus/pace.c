@@ -62,7 +62,7 @@ static bool is_watched(const struct cluster *c, const struct node *n)
 {
     const struct node *master = c->myself->master;
 
-    return master != NULL && (n->master == master || (n == master && !voters_watch_closely(c)));
+    return master != NULL && !node_is_hidden(c, n) && (n->master == master || (n == master && !voters_watch_closely(c)));
 }
 
 /*
@@ -107,7 +107,7 @@ void pace_watch_master(struct cluster *c)
     msec_t late_ms = c->config.node_timeout_ms / LATE_PART;
 
     if (master == NULL || !node_is_voter(master) || node_is(master, NODE_PFAIL | NODE_FAIL) ||
-        voters_watch_closely(c) || c->stood_still)
+        voters_watch_closely(c) || c->stood_still || node_is_standby(c->myself))
         return;
     if (master->ping_sent == 0 || c->now - master->ping_sent < late_ms || c->now - master->data_received < late_ms ||
         master->ping_sent == c->bus->suspected_ping)

@@ -113,7 +113,7 @@ static unsigned found_by_core(const struct cluster *c)
 
     if (d->seen_crashing && !is_stable_run(c, c->now - d->started))
         causes |= HEALTH_CRASHING;
-    if (d->unanswered_since != 0 && c->now - d->unanswered_since >= cluster_patience(c))
+    if (!node_is_standby(c->myself) && d->unanswered_since != 0 && c->now - d->unanswered_since >= cluster_patience(c))
         causes |= HEALTH_ISOLATED;
     if (port_check_is_blocked(c))
         causes |= HEALTH_PORT_BLOCKED;
@@ -223,6 +223,8 @@ void diagnosis_on_note(struct cluster *c, struct node *n, const struct health_no
     h->note = *note;
     h->received = c->now;
     port_check_on_note(c, n);
+    if (node_is_hidden(c, n)) /* what a standby node has seen of this shard does not count */
+        return;
     resign_on_note(c, n);
     if ((note->flags & HEALTH_FLAG_CRASHING) != 0) {
         c->failover->diagnosis.seen_crashing = true;

@@ -35,6 +35,7 @@
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/region/region_state.h"
 #include "cluster/sync/quorum.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
@@ -61,7 +62,7 @@ static bool is_sibling(const struct cluster *c, const struct node *n)
 
 static bool is_competitor(const struct cluster *c, const struct node *n)
 {
-    return is_sibling(c, n) && !node_is(n, NODE_NOFAILOVER) && sync_is_electable(c, n);
+    return is_sibling(c, n) && !node_is(n, NODE_NOFAILOVER | NODE_STANDBY) && sync_is_electable(c, n);
 }
 
 /*
@@ -115,8 +116,15 @@ static bool data_too_old(const struct cluster *c)
     return age > c->config.repl_ping_period_ms + timeout * c->config.replica_validity_factor;
 }
 
+bool election_is_barred(const struct cluster *c)
+{
+    return c->yielded || (node_is_standby(c->myself) && !region_has_bug(c, REGION_BUG_STANDBY_STANDS));
+}
+
 bool election_is_eligible(const struct cluster *c)
 {
+    if (election_is_barred(c))
+        return false;
     if (sync_is_active(c))
         return sync_role_may_take_over(c);
     return c->repl_whole && !c->config.replica_no_failover && !cluster_is_damaged(c) && !data_too_old(c);
@@ -142,7 +150,7 @@ static bool may_stand(const struct cluster *c)
 {
     const struct node *me = c->myself, *master = me->master;
 
-    if (!c->replication || node_is_master(me) || master == NULL)
+    if (!c->replication || node_is_master(me) || master == NULL || election_is_barred(c))
         return false;
     if (sync_is_active(c))
         return member_may_stand(c);

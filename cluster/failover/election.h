@@ -33,4 +33,7 @@ bool election_is_won(const struct cluster *c);
 /* Makes this replica a master with its master's slots, and tells everybody. by_force: with a new epoch that nobody has voted for. */
 void election_conclude(struct cluster *c, bool by_force);
 
+/* Whether this node must not take over by any means: it is a standby node, or has yielded in a switchover. */
+bool election_is_barred(const struct cluster *c);
+
 #endif

@@ -58,6 +58,8 @@ bool failure_report_counts(const struct cluster *c, const struct node *n, const 
 {
     const struct sync_record *record = quorum_record(c, n);
 
+    if (node_is_standby(reporter))
+        return false;
     return record != NULL ? sync_record_has_witness(record, reporter->id) : node_is_master(reporter);
 }
 

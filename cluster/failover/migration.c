@@ -22,7 +22,7 @@ static uint64_t offset_of(const struct cluster *c, const struct node *n)
 /* It works, and could take its master's place: who waits for a first copy shows offset 0. */
 static bool is_ok(const struct cluster *c, const struct node *replica)
 {
-    return !node_is(replica, NODE_PFAIL | NODE_FAIL) && (offset_of(c, replica) > 0 || offset_of(c, replica->master) == 0);
+    return !node_is(replica, NODE_PFAIL | NODE_FAIL | NODE_STANDBY) && (offset_of(c, replica) > 0 || offset_of(c, replica->master) == 0);
 }
 
 static void count_replicas(struct cluster *c)
@@ -32,7 +32,7 @@ static void count_replicas(struct cluster *c)
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (n->master == NULL)
+        if (n->master == NULL || node_is_standby(n))
             continue;
         n->master->live_replicas += !node_is(n, NODE_FAIL);
         n->master->ok_replicas += is_ok(c, n);
@@ -94,6 +94,8 @@ void migration_tick(struct cluster *c)
     struct node *target;
 
     if (!c->replication || me->master == NULL || !c->config.allow_replica_migration || c->failover->manual.end != 0)
+        return;
+    if (node_is_standby(me)) /* see region/coverage.h */
         return;
     count_replicas(c);
     target = orphan(c);

@@ -119,7 +119,7 @@ static unsigned choose_observers(const struct cluster *c, struct node *out[OBSER
         struct node *n = c->nodes[(start + i) % c->node_count];
         bool is_own;
 
-        if (n->health.note.sent == 0 || !round_reaches(c, n))
+        if (n->health.note.sent == 0 || !round_reaches(c, n) || node_is_standby(n) != node_is_standby(c->myself))
             continue;
         is_own = own < OWN_SHARD_MAX && node_same_shard(n, c->myself);
         own += is_own;

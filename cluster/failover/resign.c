@@ -136,7 +136,7 @@ static void run_replica(struct cluster *c)
 {
     struct succession *s = &c->failover->succession;
     struct node *master = c->myself->master;
-    unsigned causes = master != NULL ? reasons_to_replace(c, master) : 0;
+    unsigned causes = master != NULL && !node_is_standby(c->myself) ? reasons_to_replace(c, master) : 0;
     bool offered = s->offers;
     char text[HEALTH_TEXT_SIZE];
 
@@ -178,7 +178,7 @@ static struct node *choose_successor(struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         struct node *n = c->nodes[i];
 
-        if (n->master != c->myself || c->now < n->health.retry_at)
+        if (!node_is_active_replica(n, c->myself) || c->now < n->health.retry_at)
             continue;
         if (has_offer(c, n) && (best == NULL || n->repl_offset > best->repl_offset))
             best = n;

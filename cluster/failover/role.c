@@ -10,6 +10,7 @@
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/inherit.h"
 #include "cluster/placement/spread.h"
+#include "cluster/region/region_state.h"
 #include "cluster/sync/sync_role.h"
 
 void role_follow(struct cluster *c, struct node *master)
@@ -35,6 +36,7 @@ void role_follow(struct cluster *c, struct node *master)
     inherit_forget(c);
     c->repl_whole = c->repl_unconfirmed = c->repl_link_up = false;
     c->repl_heard = c->now;
+    c->region->displaced = false;
     spread_on_follow(c);
     c->replicate_due = true;
     c->promote_due = false;

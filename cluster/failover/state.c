@@ -71,7 +71,7 @@ msec_t cluster_writes_until(const struct cluster *c)
 {
     msec_t low = c->now - c->config.node_timeout_ms, high = c->now + 1;
 
-    if (resign_is_fenced(c))
+    if (resign_is_fenced(c) || c->yielded)
         return low;
     if (!node_is_voter(c->myself) || node_quorum(c) == 1 || (c->planted_bugs & CLUSTER_BUG_NO_LEASE) != 0)
         return INT64_MAX;
@@ -93,6 +93,14 @@ void state_begin_lease(struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++)
         if (!node_is(c->nodes[i], NODE_PFAIL | NODE_FAIL) && c->nodes[i]->heard_us < c->now)
             c->nodes[i]->heard_us = c->now;
+}
+
+void state_begin_generation(struct cluster *c, msec_t committed_at)
+{
+    c->failover->new_until = committed_at + c->config.node_timeout_ms / 2;
+    c->failover->minority_time = 0;
+    c->failover->ok_from = c->now;
+    c->state_due = true;
 }
 
 static msec_t rejoin_ms(const struct cluster *c)
@@ -126,9 +134,18 @@ bool cluster_is_unheard(const struct cluster *c)
 {
     const struct sync_record *record = quorum_record(c, c->myself);
 
-    if (resign_is_fenced(c) || (!c->ok && record != NULL && is_cut_off(c, record)))
+    if (resign_is_fenced(c) || c->yielded || (!c->ok && record != NULL && is_cut_off(c, record)))
         return true;
     return !c->ok && (c->failover->ok_from == 0 || c->now < c->failover->ok_from || !state_is_heard(c) || cluster_data_lost(c));
+}
+
+static bool set_state(struct cluster *c, bool ok)
+{
+    if (ok == c->ok)
+        return false;
+    c->ok = ok;
+    action_log(c, LOG_NOTICE, "Cluster state changed: %s", ok ? "ok" : "fail");
+    return true;
 }
 
 bool state_update(struct cluster *c)
@@ -136,8 +153,10 @@ bool state_update(struct cluster *c)
     const struct sync_record *record = quorum_record(c, c->myself);
     bool minority = in_minority(c), new = is_new(c), master = node_is_master(c->myself);
     bool cut_off = record != NULL ? is_cut_off(c, record) : minority;
-    bool ok = !cut_off && !cluster_data_lost(c) && !resign_is_fenced(c) && (!c->config.require_full_coverage || covered(c));
+    bool ok = !cut_off && !c->yielded && !cluster_data_lost(c) && !resign_is_fenced(c) && (!c->config.require_full_coverage || covered(c));
 
+    if (node_is_standby(c->myself)) /* it only serves reads that may be stale, also while the active region is unreachable */
+        return set_state(c, c->assigned_count > 0);
     if (c->failover->ok_from == 0)
         c->failover->ok_from = c->now + (new ? 0 : STARTUP_DELAY_MS);
     /* A master that has just started does not look yet: it knows no peer, which is no minority it has to make up for. */
@@ -148,11 +167,7 @@ bool state_update(struct cluster *c)
             c->failover->minority_time = c->now;
         arrival_doubt(c);
     }
-    if (ok == c->ok)
-        return false;
     if (ok && master && record == NULL && c->failover->minority_time != 0 && c->now - c->failover->minority_time < rejoin_ms(c))
         return false;
-    c->ok = ok;
-    action_log(c, LOG_NOTICE, "Cluster state changed: %s", ok ? "ok" : "fail");
-    return true;
+    return set_state(c, ok);
 }

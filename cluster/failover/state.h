@@ -18,4 +18,7 @@ bool state_is_heard(const struct cluster *c);
  */
 void state_begin_lease(struct cluster *c);
 
+/* This node has adopted an activation. If that is recent, no master can have been replaced yet, so none waits for such news. */
+void state_begin_generation(struct cluster *c, msec_t committed_at);
+
 #endif

@@ -6,16 +6,19 @@
  * (2) A master that has lost data serves again only if no replica has more: it has none, or all of them answer and say so. A replica that
  *     is down may hold the only copy, so the master waits for it, or for the operator.
  * (3) In a synchronous shard only members are asked, and the record alone settles a loss (sync_role.c).
+ * (4) A standby node is never asked. It counts for rule 2 only if the master has no other replica, because it then has the only copy.
  */
 #include "cluster/failover/stepdown.h"
 
 #include "cluster/bus/message.h"
 #include "cluster/failover/diagnosis.h"
+#include "cluster/failover/election.h"
 #include "cluster/failover/manual.h"
 #include "cluster/failover/resign.h"
 #include "cluster/failover/standing.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/region/standby.h"
 #include "cluster/sync/quorum.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
@@ -29,7 +32,7 @@ enum {
 
 static bool is_my_replica(const struct cluster *c, const struct node *n)
 {
-    return n->master == c->myself;
+    return node_is_active_replica(n, c->myself);
 }
 
 static bool is_up(const struct node *n)
@@ -173,9 +176,17 @@ void stepdown_open(struct cluster *c, const struct cluster_options *options)
         s->found_other_copy = node_is_master(c->myself) || options->no_history;
     else
         s->found_other_copy = node_is_voter(c->myself) && options->no_history;
-    s->lost = s->found_other_copy && node_is_voter(c->myself) && c->myself->replica_count > 0;
+    s->lost = s->found_other_copy && node_is_voter(c->myself) && c->myself->replica_count + standby_copies(c) > 0;
     if (!s->lost)
         adopt_copy(c);
+}
+
+void stepdown_note_loss(struct cluster *c)
+{
+    struct stepdown *s = &c->failover->stepdown;
+
+    s->lost = true;
+    s->copy_id = s->found_copy_id == 1 ? 2 : 1; /* any other id makes a restart find the loss again */
 }
 
 bool cluster_found_other_copy(const struct cluster *c)
@@ -209,7 +220,7 @@ static struct survey survey_replicas(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (!is_my_replica(c, n))
+        if (n->master != c->myself || (node_is_standby(n) && c->myself->replica_count > 0))
             continue;
         all.down += !is_up(n);
         all.unreported += is_up(n) && n->repl_offset == 0;
@@ -274,7 +285,7 @@ void stepdown_on_request(struct cluster *c, const struct codec_header *h)
     bool able =
         sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !cluster_is_damaged(c) && !c->config.replica_no_failover;
 
-    if (!able || c->failover->manual.end != 0)
+    if (!able || election_is_barred(c) || c->failover->manual.end != 0)
         return;
     action_log(c, LOG_NOTICE, "The master has asked this replica to take over.");
     if ((h->mflags & CODEC_MFLAG_FORCE_ACK) == 0)

@@ -30,6 +30,9 @@ const char *stepdown_hand_over(struct cluster *c, struct node *replica, const ch
 /* MFSTART from this replica's master. */
 void stepdown_on_request(struct cluster *c, const struct codec_header *h);
 
+/* This node has become a master, but its data is no longer the copy for which it was chosen. */
+void stepdown_note_loss(struct cluster *c);
+
 /* The operator lets a master that has lost data serve what it has. False: it has not lost any. */
 bool stepdown_accept_loss(struct cluster *c);
 

@@ -29,7 +29,7 @@ static bool will_stand(const struct cluster *c, const struct node *replica)
 {
     const struct node *master = replica->master;
 
-    return node_has(replica, CODEC_FEATURE_TURNS) && !node_is(replica, NODE_NOFAILOVER | NODE_PFAIL | NODE_FAIL) &&
+    return node_has(replica, CODEC_FEATURE_TURNS) && !node_is(replica, NODE_NOFAILOVER | NODE_STANDBY | NODE_PFAIL | NODE_FAIL) &&
            (replica->repl_offset > 0 || master->repl_offset == 0) &&
            master->fail_time > c->myself->master->fail_time - c->config.node_timeout_ms;
 }

@@ -57,7 +57,7 @@ static const char *refusal(const struct cluster *c, const struct node *candidate
 {
     const struct node *master = candidate->master;
 
-    if (!node_is_voter(c->myself))
+    if (!node_is_voter(c->myself) || c->yielded)
         return "this node has no vote";
     if (node_is_master(candidate) || master == NULL)
         return "it is a master, or its master is not known";
@@ -106,7 +106,7 @@ static void grant(struct cluster *c, struct node *candidate)
 /* Rule 6. */
 static bool may_reelect(const struct cluster *c, const struct node *master, const struct codec_header *h)
 {
-    if (!node_is_voter(c->myself) || !node_is_voter(master) || c->disk_stalled)
+    if (!node_is_voter(c->myself) || !node_is_voter(master) || c->disk_stalled || c->yielded)
         return false;
     return h->current_epoch == c->current_epoch && c->failover->last_vote_epoch < c->current_epoch && !ballot_is_pending(c, master) &&
            !claim_is_old(c, master, h) && master->out != NULL && master->out->connected;

@@ -5,7 +5,7 @@
  *       0    4 "RCmb"                                 2128   40 master's id, zero bytes for a master
  *       4    4 total length                           2168   46 announced ip, zero padded
  *       8    2 version, 1                             2214    2 number of extensions
- *      10    2 base port                              2216   30 zero
+ *      10    2 base port                              2216   30 generation (4) and region (26, zero padded)
  *      12    2 type                                   2246    2 second client port
  *      14    2 number of gossip entries               2248    2 bus port
  *      16    8 current epoch                          2250    2 flags
@@ -38,6 +38,8 @@ enum {
     AT_MASTER = 2128,
     AT_IP = 2168,
     AT_EXTENSIONS = 2214,
+    AT_GENERATION = 2216,
+    AT_REGION = 2220,
     AT_SECOND_PORT = 2246,
     AT_BUS_PORT = 2248,
     AT_FLAGS = 2250,
@@ -53,10 +55,13 @@ enum {
     SYNC_AT_VERDICT = 16,
     SYNC_AT_LENGTH = 20,
     SYNC_HEAD_SIZE = 24,
+    REGION_AT_LENGTH = 4, /* the body of REGION: kind, length, bytes */
+    REGION_HEAD_SIZE = 8,
 };
 
 _Static_assert(AT_MFLAGS + 3 == CODEC_HEADER_SIZE, "header layout");
 _Static_assert(AT_SLOTS + CODEC_SLOTS_SIZE == AT_MASTER, "header layout");
+_Static_assert(AT_REGION + CLUSTER_REGION_SIZE - 1 == AT_SECOND_PORT, "header layout");
 
 /* ---- Integers and texts ---- */
 
@@ -107,6 +112,18 @@ static void get_ip(const uint8_t *p, char out[CLUSTER_IP_SIZE])
         out[0] = '\0';
 }
 
+/* Redis reserves these bytes and may use them one day, so they are read only from a sender that shows Cairn's features. */
+static void get_region(const uint8_t *header, struct codec_header *out)
+{
+    out->generation = get32(header + AT_GENERATION);
+    memcpy(out->region, header + AT_REGION, CLUSTER_REGION_SIZE - 1);
+    out->region[CLUSTER_REGION_SIZE - 1] = '\0';
+    if (header[AT_FEATURES] == 0 || out->generation > CODEC_GENERATION_MAX || !codec_region_valid(out->region)) {
+        out->generation = 0;
+        out->region[0] = '\0';
+    }
+}
+
 static void put_padded(uint8_t *p, const char *text, size_t size)
 {
     size_t n = strnlen(text, size);
@@ -147,6 +164,14 @@ bool codec_hostname_valid(const char *name)
 {
     for (; *name != '\0'; name++)
         if (!is_alnum(*name) && *name != '-' && *name != '.')
+            return false;
+    return true;
+}
+
+bool codec_region_valid(const char *name)
+{
+    for (size_t i = 0; name[i] != '\0'; i++)
+        if (i == CLUSTER_REGION_SIZE - 1 || (!is_alnum(name[i]) && !char_in(name[i], "-_.")))
             return false;
     return true;
 }
@@ -251,6 +276,8 @@ enum err codec_check(struct slice m)
     case CODEC_SYNC_STORE:
     case CODEC_SYNC_ANSWER:
         return check_body(m, SYNC_HEAD_SIZE, (const size_t[]){SYNC_AT_LENGTH}, 1);
+    case CODEC_REGION:
+        return check_body(m, REGION_HEAD_SIZE, (const size_t[]){REGION_AT_LENGTH}, 1);
     default:
         return ERR_NOT_FOUND;
     }
@@ -279,6 +306,7 @@ void codec_read_header(struct slice m, struct codec_header *out)
     get_id(p + AT_MASTER, out->master);
     get_ip(p + AT_IP, out->ip);
     out->slots = p + AT_SLOTS;
+    get_region(p, out);
 }
 
 bool codec_read_gossip(struct slice m, unsigned at, struct codec_gossip *out)
@@ -462,6 +490,13 @@ void codec_read_publish(struct slice m, struct codec_publish *out)
     out->message = slice_of(p + 8 + out->channel.size, get32(p + 4));
 }
 
+void codec_read_region(struct slice m, struct codec_region *out)
+{
+    const uint8_t *p = m.data + CODEC_HEADER_SIZE;
+
+    *out = (struct codec_region){get32(p), slice_of(p + REGION_HEAD_SIZE, get32(p + REGION_AT_LENGTH))};
+}
+
 bool codec_read_sync(struct slice m, struct codec_sync *out)
 {
     const uint8_t *p = m.data + CODEC_HEADER_SIZE;
@@ -500,6 +535,8 @@ void codec_write_header(struct buf *b, const struct codec_header *h)
     memcpy(p + AT_SLOTS, h->slots, CODEC_SLOTS_SIZE);
     put_padded(p + AT_MASTER, h->master, CLUSTER_ID_SIZE);
     put_padded(p + AT_IP, h->ip, CLUSTER_IP_SIZE);
+    put32(p + AT_GENERATION, (uint32_t)h->generation);
+    put_padded(p + AT_REGION, h->region, CLUSTER_REGION_SIZE - 1);
     put16(p + AT_SECOND_PORT, h->second_port);
     put16(p + AT_BUS_PORT, h->bus_port);
     put16(p + AT_FLAGS, h->flags);
@@ -654,6 +691,15 @@ void codec_write_sync(struct buf *b, const struct codec_sync *s)
     put32(b->data + start + SYNC_AT_LENGTH, (uint32_t)(b->size - start - SYNC_HEAD_SIZE));
 }
 
+void codec_write_region(struct buf *b, const struct codec_region *r)
+{
+    uint8_t *p = append_zeros(b, REGION_HEAD_SIZE);
+
+    put32(p, r->kind);
+    put32(p + REGION_AT_LENGTH, (uint32_t)r->bytes.size);
+    buf_append_slice(b, r->bytes);
+}
+
 void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count)
 {
     check(b->size >= CODEC_HEADER_SIZE && b->size <= CLUSTER_MESSAGE_MAX);
@@ -667,7 +713,7 @@ const char *codec_counter_name(unsigned counter)
     static const char *const names[] = {"ping",     "pong",   "meet",    "fail",   "publish",     "auth-req",
                                         "auth-ack", "update", "mfstart", "module", "publishshard",
                                         [CODEC_AUTH_DENIED] = "auth-denied", [CODEC_SUSPECT] = "suspect",
-                                        [CODEC_SYNC_COUNTER] = "sync-ask", "sync-store", "sync-answer"};
+                                        [CODEC_SYNC_COUNTER] = "sync-ask", "sync-store", "sync-answer", "region"};
 
     _Static_assert(sizeof names / sizeof names[0] == CODEC_COUNTERS, "a name for each type");
     return counter < CODEC_COUNTERS && names[counter] != NULL ? names[counter] : "unknown";

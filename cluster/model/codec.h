@@ -28,10 +28,11 @@ enum codec_type {
     CODEC_SYNC_ASK = 0x6361,  /* Cairn's own, for nodes with CODEC_MFLAG_WITNESS. These three have a struct codec_sync */
     CODEC_SYNC_STORE = 0x6362,
     CODEC_SYNC_ANSWER = 0x6363,
+    CODEC_REGION = 0x6364, /* Cairn's own, in a cluster with regions: a struct codec_region */
 };
 
 /* Messages are counted by type, in an array without the gap before SYNC_ASK. */
-enum { CODEC_SYNC_COUNTER = CODEC_SUSPECT + 1, CODEC_COUNTERS = CODEC_SYNC_COUNTER + 3 };
+enum { CODEC_SYNC_COUNTER = CODEC_SUSPECT + 1, CODEC_COUNTERS = CODEC_SYNC_COUNTER + 4 };
 
 static inline unsigned codec_counter(unsigned type)
 {
@@ -40,6 +41,7 @@ static inline unsigned codec_counter(unsigned type)
 
 /* An epoch beyond this is damage: nobody counts that far, and whoever believed it could not count on. */
 #define CODEC_EPOCH_MAX (UINT64_MAX / 4)
+#define CODEC_GENERATION_MAX 1000000
 
 enum {
     CODEC_HEADER_SIZE = 2256,
@@ -94,6 +96,8 @@ struct codec_header {
     char master[CLUSTER_ID_SIZE + 1]; /* "": the sender is a master */
     char ip[CLUSTER_IP_SIZE];         /* "": use the address on the socket */
     const uint8_t *slots;             /* CODEC_SLOTS_SIZE bytes; borrowed */
+    uint64_t generation;
+    char region[CLUSTER_REGION_SIZE]; /* of the sender; "": none */
 };
 
 struct codec_gossip {
@@ -127,11 +131,17 @@ struct codec_sync {
     struct sync_record record;  /* term 0: none */
 };
 
+struct codec_region {
+    uint32_t kind;      /* enum region_message_kind, or that of a later version */
+    struct slice bytes; /* borrowed */
+};
+
 /* On the wire: never renumber. */
 enum codec_placement_flag {
     CODEC_PLACEMENT_READY = 1,   /* the sender is a replica that would take over if its master failed */
     CODEC_PLACEMENT_MOVABLE = 2, /* its role may be changed in order to spread the masters */
     CODEC_PLACEMENT_REPAIRS = 4, /* it has cluster-repair on */
+    CODEC_PLACEMENT_AVAILABLE = 8, /* it is a standby node that would move to another shard */
 };
 
 /* The optional end of CODEC_EXT_PLACEMENT, which older versions skip. See repair_pause.h. */
@@ -199,6 +209,7 @@ bool codec_read_fail(struct slice message, char id[CLUSTER_ID_SIZE + 1]); /* fal
 bool codec_read_update(struct slice message, struct codec_update *out);   /* false: no valid id or epoch */
 uint64_t codec_read_denial(struct slice message);                         /* the epoch of the request */
 void codec_read_publish(struct slice message, struct codec_publish *out);
+void codec_read_region(struct slice message, struct codec_region *out);
 bool codec_read_sync(struct slice message, struct codec_sync *out);       /* false: no valid term, verdict or record */
 
 /* ---- Writing: header first, then the body's parts in order, then codec_finish ---- */
@@ -221,6 +232,7 @@ void codec_write_denial(struct buf *b, uint64_t epoch);
 void codec_write_update(struct buf *b, const struct codec_update *u);
 void codec_write_publish(struct buf *b, const struct codec_publish *p);
 void codec_write_sync(struct buf *b, const struct codec_sync *s);
+void codec_write_region(struct buf *b, const struct codec_region *r);
 void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count);
 
 /* "ping", "auth-req": as in CLUSTER INFO. */
@@ -230,6 +242,7 @@ const char *codec_counter_name(unsigned counter);
 bool codec_id_valid(const char *id);       /* 40 of [a-z0-9] and a terminator */
 bool codec_ip_valid(const char *ip);       /* an address or a name, no separators; "" is not valid */
 bool codec_hostname_valid(const char *name); /* letters, digits, '-', '.'; "" is valid */
+bool codec_region_valid(const char *name);   /* letters, digits, '-', '_', '.', and it fits CLUSTER_REGION_SIZE; "" is valid */
 bool codec_nodename_valid(const char *name); /* printable, none of the separators of nodes.conf; "" is valid */
 
 #endif

@@ -43,6 +43,7 @@ struct cluster {
     struct failover_state *failover;
     struct ownership_state *ownership;
     struct sync_core *sync;
+    struct region_state *region;
 
     struct group_core *group; /* owned; NULL in a cluster */
 
@@ -73,6 +74,11 @@ struct cluster {
 
     uint64_t current_epoch; /* durable before any message tells of it */
     bool ok;                /* cluster_state */
+
+    /* Regions (docs/internals/regions.md). */
+    uint64_t generation;    /* 0: no region is active. Durable before any message carries it */
+    unsigned standby_count; /* nodes with NODE_STANDBY, this one included */
+    bool yielded;           /* in a switchover: this node does not serve, stand or vote */
 
     /* While the disk is stalled, what was only heard from peers is not saved. Messages then carry the epoch that is on disk. */
     bool disk_stalled, persist_deferred;

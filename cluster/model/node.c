@@ -62,6 +62,7 @@ struct node *node_add(struct cluster *c, const char *id, unsigned flags)
         rng_hex(&c->rng, n->id, CLUSTER_ID_SIZE);
     rng_hex(&c->rng, n->shard_id, CLUSTER_ID_SIZE);
     n->flags = (uint16_t)flags;
+    c->standby_count += node_is_standby(n);
     n->created = n->answered = n->heard_us = c->now;
     ALLOC_GROW(c->nodes, c->node_count, c->node_capacity, 8);
     n->index = c->node_count;
@@ -72,17 +73,26 @@ struct node *node_add(struct cluster *c, const char *id, unsigned flags)
     return n;
 }
 
+/* Adds n to the replicas of its master, or takes it away. */
+static void count_replica(struct node *n, bool counts)
+{
+    if (n->master == NULL || node_is_standby(n))
+        return;
+    if (counts) {
+        n->master->replica_count++;
+        n->master->flags |= NODE_MIGRATE_TO;
+    } else if (--n->master->replica_count == 0) {
+        n->master->flags &= (uint16_t)~NODE_MIGRATE_TO;
+    }
+}
+
 static void set_master(struct cluster *c, struct node *n, struct node *master)
 {
     if (n->master == master)
         return;
-    if (n->master != NULL && --n->master->replica_count == 0)
-        n->master->flags &= (uint16_t)~NODE_MIGRATE_TO;
+    count_replica(n, false);
     n->master = master;
-    if (master != NULL) {
-        master->replica_count++;
-        master->flags |= NODE_MIGRATE_TO;
-    }
+    count_replica(n, true);
     cluster_changed(c);
     cluster_map_changed(c);
 }
@@ -92,6 +102,7 @@ void node_free(struct node *n)
     free(n->own_slots);
     free(n->reports);
     free(n->announce);
+    free(n->holdings);
     free(n);
 }
 
@@ -104,6 +115,7 @@ void node_remove(struct cluster *c, struct node *n)
             set_master(c, c->nodes[i], NULL);
     set_master(c, n, NULL);
     c->pfail_count -= node_is(n, NODE_PFAIL);
+    c->standby_count -= node_is_standby(n);
     bucket_remove(c, n);
     c->nodes[n->index] = c->nodes[--c->node_count];
     c->nodes[n->index]->index = n->index;
@@ -125,11 +137,17 @@ void node_rename(struct cluster *c, struct node *n, const char *id)
 void node_set_flags(struct cluster *c, struct node *n, unsigned set, unsigned clear)
 {
     uint16_t flags = (uint16_t)((n->flags & ~clear) | set);
+    bool changes_side = ((flags ^ n->flags) & NODE_STANDBY) != 0;
 
     if (flags == n->flags)
         return;
     c->pfail_count = c->pfail_count - node_is(n, NODE_PFAIL) + ((flags & NODE_PFAIL) != 0);
+    c->standby_count = c->standby_count - node_is_standby(n) + ((flags & NODE_STANDBY) != 0);
+    if (changes_side)
+        count_replica(n, false);
     n->flags = flags;
+    if (changes_side)
+        count_replica(n, true);
     c->state_due = true;
     cluster_changed(c);
     cluster_map_changed(c);

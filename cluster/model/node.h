@@ -20,6 +20,7 @@ enum node_flag {
     NODE_MEET = 128, /* the next message on a new link is a MEET */
     NODE_MIGRATE_TO = 256,
     NODE_NOFAILOVER = 512,
+    NODE_STANDBY = 0x4000, /* Cairn's own, in gossip only. See node_is_standby */
 };
 
 struct failure_report {
@@ -68,7 +69,7 @@ struct node {
     const uint8_t *slots; /* SLOT_BYTES: own_slots, or zeros that all nodes share until they get a slot */
     uint8_t *own_slots;
     unsigned unclaimed_count; /* of its slots, those marked "owner stopped claiming" */
-    unsigned replica_count;   /* nodes whose master is this one */
+    unsigned replica_count;   /* nodes whose master is this one, without standby nodes */
 
     char ip[CLUSTER_IP_SIZE];
     uint16_t port; /* plain text */
@@ -116,6 +117,11 @@ struct node {
     uint32_t placement;      /* enum codec_placement_flag */
     msec_t spread_pause_end; /* it asks that no master be moved until then */
 
+    /* Kept by region/. */
+    char region[CLUSTER_REGION_SIZE]; /* "": it has none, or has not been heard yet */
+    uint64_t generation;              /* of its last message; 0 for myself */
+    struct node_holdings *holdings;   /* what it has announced; one allocation, freed with the node. NULL: nothing */
+
     struct health_contact health;
     struct sync_contact sync;
 
@@ -149,6 +155,29 @@ static inline bool node_is_master(const struct node *n)
 static inline bool node_is(const struct node *n, unsigned flags)
 {
     return (n->flags & flags) != 0;
+}
+
+/* A node outside the active region. It is an asynchronous replica or a spare, and owns no slots. */
+static inline bool node_is_standby(const struct node *n)
+{
+    return node_is(n, NODE_STANDBY);
+}
+
+/* Whether this node leaves n out of everything that its clients discover. */
+static inline bool node_is_hidden(const struct cluster *c, const struct node *n)
+{
+    return node_is_standby(n) && !node_is_standby(c->myself);
+}
+
+static inline bool node_same_region(const struct node *a, const struct node *b)
+{
+    return strcmp(a->region, b->region) == 0;
+}
+
+/* Whether n is a replica of `master` in the active region. Only these count as copies and can take over. */
+static inline bool node_is_active_replica(const struct node *n, const struct node *master)
+{
+    return n->master == master && !node_is_standby(n);
 }
 
 static inline bool node_has(const struct node *n, enum codec_feature feature)

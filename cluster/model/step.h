@@ -14,6 +14,7 @@ enum {
     CLUSTER_ID_SIZE = 40,    /* a node id: lower-case hex, on the wire without terminator */
     CLUSTER_IP_SIZE = 46,    /* an address or a short host name with its terminator, as on the wire */
     CLUSTER_NAME_SIZE = 256, /* host name, node name, with terminator */
+    CLUSTER_REGION_SIZE = 27, /* the name of a region, with terminator */
     CLUSTER_TICK_MS = 100,   /* the driver's timer */
     CLUSTER_PORT_INCREMENT = 10000,
     CLUSTER_MESSAGE_MAX = 512 * 1024 * 1024 + 4096, /* the longest bus message that is accepted, bytes */
@@ -26,6 +27,8 @@ typedef uint64_t link_t;
 struct buf;
 struct group_failover; /* group.h */
 struct ledger_event;
+struct region_action; /* region/region.h */
+struct region_event;
 struct sync_event; /* sync.h */
 struct sync_view;
 struct cluster; /* opaque; one per process, hundreds in the simulator */
@@ -75,6 +78,7 @@ struct cluster_config {
     bool sync_replication;            /* no. A master without a record creates one; only SYNC_EVENT_TURN_OFF ends the mode */
     int sync_min_copies;              /* 1; at most SYNC_MEMBERS_MAX */
     struct group_config group;
+    char region[CLUSTER_REGION_SIZE]; /* "": none. The region in force can differ: see region_status */
 };
 
 /* Of a node's two ports (0: none, or not known), the one to tell a client that speaks TLS or does not. */
@@ -101,6 +105,7 @@ struct cluster_options {
     unsigned planted_bugs; /* CLUSTER_BUG_*: only for the simulator's own test */
     unsigned sync_bugs;    /* SYNC_BUG_* (sync.h): likewise */
     unsigned group_bugs;   /* GROUP_BUG_* (group.h): likewise */
+    unsigned region_bugs;  /* REGION_BUG_* (region.h): likewise */
 };
 
 /* Faults that the simulator must find (tests/sim). Never set elsewhere. */
@@ -162,6 +167,7 @@ enum cluster_event_type {
     CLUSTER_EVENT_INHERIT,       /* bytes: what a replica's master said of the slots that SETSLOT opened there (cluster_print_open) */
     CLUSTER_EVENT_SYNC,          /* sync: see sync.h; the reply is in struct cluster_actions */
     CLUSTER_EVENT_GROUP_FAILOVER, /* failover: see group.h; likewise */
+    CLUSTER_EVENT_REGION,         /* region: see region.h; likewise */
 };
 
 enum cluster_command_type {
@@ -248,6 +254,7 @@ struct cluster_event {
     const struct cluster_replication *replication;
     const struct sync_event *sync;
     const struct group_failover *failover;
+    const struct region_event *region;
 };
 
 /* ---- Actions -------------------------------------------------------------------------------------------------- */
@@ -288,6 +295,7 @@ enum cluster_action_type {
      * has taken over in time.
      */
     CLUSTER_FENCE,
+    CLUSTER_REGION, /* region: see region.h */
 };
 
 struct cluster_action {
@@ -306,6 +314,7 @@ struct cluster_action {
     msec_t until_ms;
     uint64_t offset;
     const struct sync_view *view; /* borrowed until the next step */
+    const struct region_action *region; /* likewise */
 };
 
 enum cluster_reply_type {

@@ -53,6 +53,8 @@ void epoch_resolve_collision(struct cluster *c, const struct node *other)
     if (!node_is_master(other) || !node_is_master(me) || other->config_epoch != me->config_epoch ||
         memcmp(me->id, other->id, CLUSTER_ID_SIZE) >= 0 || (c->planted_bugs & CLUSTER_BUG_NO_COLLISION_RULE))
         return;
+    if (node_is_standby(other) || node_is_standby(me)) /* a spare claims nothing */
+        return;
     /* Who may have been replaced in the meantime must not go beyond the epoch of that election: it is to hear of it first. */
     if (node_is_voter(me) && !state_is_heard(c))
         return;

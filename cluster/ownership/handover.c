@@ -63,7 +63,7 @@ enum handover_problem handover_may_arrive(const struct cluster *core, const stru
     *slot = 0;
     if (!is(core->myself, h->target))
         return HANDOVER_NOT_ME;
-    if (!node_is_master(core->myself))
+    if (!node_is_master(core->myself) || node_is_standby(core->myself))
         return HANDOVER_NO_MASTER;
     for (size_t i = 0; i < h->slot_count && problem == HANDOVER_FINE; i++) {
         *slot = h->slots[i];

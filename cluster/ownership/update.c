@@ -31,6 +31,7 @@
 #include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/region/region_state.h"
 #include "cluster/sync/ledger_rules.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
@@ -152,11 +153,18 @@ static void follow_marks(struct cluster *c, struct node *s)
     }
 }
 
+static bool is_pinned_against(const struct cluster *c, const struct node *master)
+{
+    return c->region->pinned && !node_same_shard(master, c->myself);
+}
+
 void update_follow_grand(struct cluster *c)
 {
     struct node *me = c->myself, *grand = me->master != NULL ? me->master->master : NULL;
 
     if (!c->replication || grand == NULL || grand == me || !node_is_master(grand) || !sync_role_may_follow(c, grand))
+        return;
+    if (node_is_standby(grand) || is_pinned_against(c, grand))
         return;
     action_log(c, LOG_NOTICE, "My master became a replica. Following its master %.40s", grand->id);
     role_follow(c, grand);
@@ -217,7 +225,7 @@ static void follow_slots(struct cluster *c, const struct claim *claim)
 
     if (!c->replication)
         return;
-    if ((master = new_master(c, claim)) != NULL && sync_role_may_follow(c, master)) {
+    if ((master = new_master(c, claim)) != NULL && sync_role_may_follow(c, master) && !is_pinned_against(c, master)) {
         action_log(c, LOG_NOTICE, "Configuration change detected. Reconfiguring myself as a replica of %.40s", master->id);
         role_follow(c, master);
     } else {

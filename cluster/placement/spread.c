@@ -14,6 +14,7 @@
 #include "cluster/placement/repair_pause.h"
 #include "cluster/placement/spread_plan.h"
 #include "cluster/placement/survey.h"
+#include "cluster/region/coverage.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_shard.h"
@@ -88,7 +89,7 @@ static void end_pauses(struct cluster *c)
 static bool is_ready_replica(const struct cluster *c)
 {
     return c->myself->master != NULL && c->repl_whole && c->repl_link_up && !c->config.replica_no_failover &&
-           node_sickness(c->myself) == 0 && sync_is_electable(c, c->myself);
+           node_sickness(c->myself) == 0 && !node_is_standby(c->myself) && sync_is_electable(c, c->myself);
 }
 
 static bool is_movable(const struct cluster *c)
@@ -111,7 +112,7 @@ static void update_own_flags(struct cluster *c)
     else if (s->ready_since == 0)
         s->ready_since = c->now;
     c->myself->placement = (s->ready_since != 0 ? CODEC_PLACEMENT_READY : 0) | (is_movable(c) ? CODEC_PLACEMENT_MOVABLE : 0) |
-                           (c->config.repair ? CODEC_PLACEMENT_REPAIRS : 0);
+                           (c->config.repair ? CODEC_PLACEMENT_REPAIRS : 0) | (coverage_is_available(c) ? CODEC_PLACEMENT_AVAILABLE : 0);
 }
 
 void spread_on_follow(struct cluster *c)
@@ -145,7 +146,7 @@ static bool is_calm(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (n->spread_pause_end > c->now)
+        if (n->spread_pause_end > c->now && !node_is_standby(n))
             return false;
         if (node_is_voter(n) && (!round_reaches(c, n) || node_is(n, NODE_FAIL) || !node_share(c, n, CODEC_FEATURE_PLACEMENT)))
             return false;

@@ -48,6 +48,8 @@ static struct topology_node describe(const struct cluster *c, const struct node 
         .can_succeed = can_succeed(c, n),
     };
 
+    if (node_is_standby(n)) /* it keeps its index, but has no place and no role */
+        return (struct topology_node){.id = n->id, .address = "", .zone = "", .master = TOPOLOGY_NONE};
     d.movable = d.up && sends_flags(c, n) && (d.votes || d.can_succeed) && (n->placement & CODEC_PLACEMENT_MOVABLE) != 0;
     return d;
 }
@@ -66,7 +68,7 @@ bool survey_shard(const struct cluster *c, struct risk_shard *out)
     const struct node *master = node_is_master(c->myself) ? c->myself : c->myself->master;
     const struct sync_record *record;
 
-    if (master == NULL || !node_is_voter(master))
+    if (master == NULL || !node_is_voter(master) || node_is_standby(c->myself))
         return false;
     *out = (struct risk_shard){.name = cluster_is_group(c) ? c->config.group.name : c->myself->shard_id, .master = master->index};
     if (!sync_is_active(c))

@@ -199,6 +199,31 @@ static void deliver(struct cluster_service *s, const struct cluster_action *a)
         pubsub_receive(node_pubsub(s->node), a->sharded ? CHANNEL_SHARD : CHANNEL_PLAIN, a->channel, a->bytes, r.link_up ? a->offset : 0);
 }
 
+struct region_status cluster_service_region(struct cluster_service *s)
+{
+    struct region_status status = {0};
+
+    if (s == NULL)
+        return status;
+    pthread_mutex_lock(&s->region_lock);
+    status = s->region;
+    pthread_mutex_unlock(&s->region_lock);
+    return status;
+}
+
+static void set_region_status(struct cluster_service *s, const struct region_status *status)
+{
+    pthread_mutex_lock(&s->region_lock);
+    s->region = *status;
+    pthread_mutex_unlock(&s->region_lock);
+}
+
+static void obey_region(struct cluster_service *s, const struct region_action *a)
+{
+    if (a->status != NULL)
+        set_region_status(s, a->status);
+}
+
 static void obey(struct cluster_service *s, const struct cluster_action *a)
 {
     switch (a->type) {
@@ -239,6 +264,9 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         break;
     case CLUSTER_FENCE:
         clients_fence(node_clients(s->node), FENCE_CLUSTER, !a->ok);
+        break;
+    case CLUSTER_REGION:
+        obey_region(s, a->region);
         break;
     case CLUSTER_LOG:
         log_event((enum log_level)a->level, "cluster: %s", a->text);

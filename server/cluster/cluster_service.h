@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "cluster/cluster.h"
 #include "cluster/model/syncset.h"
+#include "cluster/region/region.h"
 #include "cluster/routing.h"
 #include "server/run/gate.h"
 
@@ -86,6 +87,9 @@ void cluster_service_map_done(struct cluster_service *s);
 /* Whether cluster_service_start has returned, and the state of this node's shard from then on. Any thread. */
 bool cluster_service_started(const struct cluster_service *s);
 enum sync_state cluster_service_sync_state(const struct cluster_service *s);
+
+/* All zero without regions, and if s is NULL. A new generation shows here before its roles and slots do. Any thread. */
+struct region_status cluster_service_region(struct cluster_service *s);
 
 /* A planned failover holds writes back: none may begin (write_hold.h). Any thread. */
 bool cluster_service_writes_held(const struct cluster_service *s);

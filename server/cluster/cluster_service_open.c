@@ -142,6 +142,8 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
         check(getrandom(&core.seed, sizeof core.seed, 0) == sizeof core.seed);
         if ((e = cluster_new(&core, &s->core)) != OK)
             (void)err_context(e, "%s/%s", s->dir, s->config_file);
+        else
+            s->region = region_status(s->core);
     }
     buf_free(&conf);
     return e == OK && cluster_found_other_copy(s->core) ? origin_note_loss(s->node) : e; /* before nodes.conf forgets the old copy */
@@ -168,6 +170,7 @@ static void init_lock(struct cluster_service *s)
     pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
     pthread_mutex_init(&s->lock, &recursive);
     pthread_mutex_init(&s->core_lock, NULL);
+    pthread_mutex_init(&s->region_lock, NULL);
     pthread_mutexattr_destroy(&recursive);
 }
 
@@ -259,6 +262,7 @@ void cluster_service_close(struct cluster_service *s)
     buf_free(&s->unsaved);
     pthread_mutex_destroy(&s->lock);
     pthread_mutex_destroy(&s->core_lock);
+    pthread_mutex_destroy(&s->region_lock);
     free(s->put_off);
     free(s->dir);
     free(s->config_file);

@@ -32,6 +32,9 @@ struct cluster_service {
     atomic_bool started;
     atomic_bool look_again; /* the map has changed since the last tick */
 
+    pthread_mutex_t region_lock; /* no other lock is taken under it */
+    struct region_status region;
+
     pthread_mutex_t lock;           /* recursive: EXEC holds it around its commands */
     pthread_mutex_t core_lock;      /* taken after lock and slots */
     struct cluster *core;           /* Changed under both locks, read under either */

@@ -273,6 +273,8 @@ const struct option option_table[] = {
       "The password of the Sentinel port. If it is empty, that port accepts any login or none."),
     /* Cluster */
     B("cluster-enabled", NULL, IMM, "no", "Run as a cluster node."),
+    Z("region", OPTION_STRING, 0, "", group_directives_shape_region,
+      "The region of this node of a cluster or replica group. Nodes outside the active region are a standby for the loss of that region."),
     S("cluster-config-file", NULL, IMM, "nodes.conf",
       "The file in which the node saves its identity and its view of the cluster. The node writes it itself."),
     I("cluster-node-timeout", NULL, 0, "15000", 0, ANY, "Milliseconds for which a node may be unreachable before it is considered failed."),

@@ -12,17 +12,29 @@
 
 /* ---- Values ---- */
 
+static enum err read_name(const char *name, size_t size_max, struct buf *text, int64_t *number)
+{
+    const size_t size = strlen(name);
+
+    if (size > size_max || strspn(name, NAME_CHARACTERS) != size)
+        return err_set(ERR_INVALID, "the name may have up to %zu letters, digits, dots, hyphens and underscores", size_max);
+    *number = size > 0;
+    buf_append_str(text, name);
+    return OK;
+}
+
 enum err group_directives_shape_name(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
 {
-    const size_t size = strlen(words[0]);
-
     (void)old;
     (void)count;
-    if (size >= GROUP_NAME_SIZE || strspn(words[0], NAME_CHARACTERS) != size)
-        return err_set(ERR_INVALID, "the name may have up to %d letters, digits, dots, hyphens and underscores", GROUP_NAME_SIZE - 1);
-    *number = size > 0;
-    buf_append_str(text, words[0]);
-    return OK;
+    return read_name(words[0], GROUP_NAME_SIZE - 1, text, number);
+}
+
+enum err group_directives_shape_region(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
+{
+    (void)old;
+    (void)count;
+    return read_name(words[0], CLUSTER_REGION_SIZE - 1, text, number);
 }
 
 /* The two lists depend on each other, so their words are checked when both are known. */
@@ -106,6 +118,8 @@ static enum err check_consistent(void *context, struct config *c)
     for (const struct rule *r = rules; r < rules + sizeof rules / sizeof *rules; r++)
         if (is_changed(c, r->directive) && is_changed(c, r->other) != r->needs)
             return err_set(ERR_INVALID, "%s %s %s%s", r->directive, r->needs ? "needs" : "cannot be combined with", r->other, r->reason);
+    if (is_changed(c, "region") && !config_bool(c, "cluster-enabled") && !group_directives_enabled(c))
+        return err_set(ERR_INVALID, "region needs cluster-enabled or group-name");
     if (!group_directives_enabled(c))
         return OK;
     if (config_is_set(c, "sync-replication") && !config_bool(c, "sync-replication"))
@@ -182,6 +196,7 @@ static enum err apply_defaults(void *context, struct config *c)
 enum err group_directives_settle(struct config *c)
 {
     TRY(check_consistent(NULL, c));
+    config_on_change(c, "region", CONFIG_CHECK, check_consistent, NULL);
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         config_on_change(c, rules[i].directive, CONFIG_CHECK, check_consistent, NULL);
     if (!group_directives_enabled(c))

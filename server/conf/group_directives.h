@@ -9,6 +9,7 @@
 struct group_config;
 
 option_shape group_directives_shape_name;
+option_shape group_directives_shape_region;
 option_shape group_directives_shape_list;
 
 bool group_directives_enabled(const struct config *c);

@@ -1,0 +1,265 @@
+/*
+ * adoption.c - what an activation does to a node (docs/internals/regions.md).
+ *
+ * (1) Adoption is one step, so nodes.conf has either the old generation with the old map or the new one with the new map.
+ * (2) Config epochs begin anew with those of the activation. Every later claim of the generation is greater, so a node that adopts late is
+ *     corrected like one that has been down since the activation.
+ * (3) A new master serves only after a majority of the new masters has answered it in the new generation.
+ *
+ * A message is the age of the activation in milliseconds, a space, and its text.
+ */
+#include "cluster/region/adoption.h"
+
+#include <inttypes.h>
+
+#include "base/num.h"
+#include "cluster/bus/message.h"
+#include "cluster/failover/election.h"
+#include "cluster/failover/manual.h"
+#include "cluster/failover/role.h"
+#include "cluster/failover/state.h"
+#include "cluster/failover/stepdown.h"
+#include "cluster/model/action.h"
+#include "cluster/model/slots.h"
+#include "cluster/ownership/epoch.h"
+#include "cluster/ownership/inherit.h"
+#include "cluster/region/region_step.h"
+#include "cluster/region/standby.h"
+#include "cluster/sync/sync_shard.h"
+
+/* ---- Forgetting the old generation ---- */
+
+static void forget_elections(struct cluster *c)
+{
+    struct failover_state *f = c->failover;
+
+    manual_reset(c);
+    election_cancel(c);
+    f->ballot_count = 0;
+    f->lost_since = f->lost_first = f->lost_last = 0;
+    f->reelection = (struct reelection){0};
+    for (size_t i = 0; i < c->node_count; i++) {
+        struct node *n = c->nodes[i];
+
+        n->report_count = 0;
+        n->heard_us = n->voted_time = n->tell_fail_at = n->orphaned_since = 0;
+        if (!node_is_standby(n) && node_is(n, NODE_FAIL)) /* that was the verdict of the other region */
+            node_set_flags(c, n, NODE_PFAIL, NODE_FAIL);
+    }
+}
+
+static void forget_map(struct cluster *c)
+{
+    slots_clear_marks(c);
+    inherit_forget(c);
+    for (unsigned s = 0; s < SLOTS; s++) {
+        slots_unassign(c, (slot_t)s);
+        slots_set_dropping(c, (slot_t)s, false);
+    }
+    memset(c->ownership->arriving, 0, sizeof c->ownership->arriving);
+    c->ownership->arriving_count = 0;
+    for (size_t i = 0; i < c->node_count; i++)
+        c->nodes[i]->config_epoch = 0;
+}
+
+/* ---- The new roles ---- */
+
+static void drop_surplus_slots(struct cluster *c)
+{
+    for (unsigned s = 0; s < SLOTS && !region_has_bug(c, REGION_BUG_SURPLUS_KEPT); s++) {
+        if (c->owner[s] == c->myself || cluster_slot_keys(c, (slot_t)s) == 0)
+            continue;
+        slots_set_dropping(c, (slot_t)s, true);
+        bit_set(c->lost, s);
+        c->any_lost = true;
+    }
+}
+
+/* The slots of a master that this node does not know stay unassigned until gossip has introduced their owner. */
+static void install_master(struct cluster *c, const struct activation_shard *shard, uint64_t epoch)
+{
+    struct node *n = node_find(c, shard->master);
+
+    if (n == NULL)
+        return;
+    if (n == c->myself)
+        role_promote(c);
+    else
+        node_make_master(c, n);
+    standby_set_region(c, n, region_active(c));
+    node_set_shard_id(c, n, shard->id);
+    n->config_epoch = epoch;
+    for (unsigned s = 0; s < SLOTS; s++)
+        if (bit_get(shard->slots, s))
+            slots_assign(c, (slot_t)s, n);
+}
+
+/* The master that the activation gives to n's shard; NULL if there is none, or if this node does not know it. */
+static struct node *master_of(const struct cluster *c, const struct node *n)
+{
+    const struct activation_shard *shard = activation_find_shard(&c->region->activation, n->shard_id);
+
+    return shard != NULL ? node_find(c, shard->master) : NULL;
+}
+
+static void take_own_role(struct cluster *c)
+{
+    struct node *me = c->myself, *master = master_of(c, me);
+
+    c->region->displaced = master != me && (!node_is_master(me) || cluster_has_keys(c));
+    if (master == me) {
+        uint64_t copy = activation_find_master(&c->region->activation, me->id)->copy;
+
+        drop_surplus_slots(c);
+        if (copy != 0 && copy != sync_self(c).copy)
+            stepdown_note_loss(c);
+    } else if (master != NULL && c->replication) {
+        role_follow(c, master);
+    }
+}
+
+static void take_roles(struct cluster *c)
+{
+    const struct activation *a = &c->region->activation;
+
+    forget_map(c);
+    for (size_t i = 0; i < a->shard_count; i++)
+        install_master(c, &a->shards[i], a->epoch + 1 + i);
+    for (size_t i = 1; i < c->node_count; i++) {
+        struct node *n = c->nodes[i], *master = master_of(c, n);
+
+        if (master != NULL && master != n)
+            node_make_replica(c, n, master);
+    }
+    take_own_role(c);
+}
+
+/* ---- Adoption ---- */
+
+/* A new or reset node is not the one that the activation may name. It learns the present map from its peers. */
+static bool is_newcomer(const struct cluster *c)
+{
+    return c->generation == 0 && node_is_master(c->myself) && c->myself->slot_count == 0;
+}
+
+/* A node without a region has worked with the nodes that were active so far, and shares their fate. */
+static void place_unnamed_nodes(struct cluster *c, const struct activation *a)
+{
+    bool changes_region = c->generation > 0 && strcmp(a->region, region_active(c)) != 0;
+
+    if (c->myself->region[0] == '\0')
+        standby_set_region(c, c->myself, changes_region ? region_active(c) : a->region);
+    for (size_t i = 1; i < c->node_count && changes_region; i++) {
+        struct node *n = c->nodes[i];
+
+        if (n->region[0] == '\0' && !node_is(n, NODE_HANDSHAKE))
+            node_set_flags(c, n, node_is_standby(n) ? 0 : NODE_STANDBY, NODE_STANDBY);
+    }
+}
+
+static void replace_activation(struct cluster *c, struct activation *a, msec_t committed_at)
+{
+    activation_fini(&c->region->activation);
+    c->region->activation = *a;
+    c->region->committed_at = committed_at;
+    c->generation = a->generation;
+    *a = (struct activation){0};
+    standby_classify(c);
+    cluster_changed_durable(c);
+    cluster_map_changed(c);
+}
+
+static void enter_generation(struct cluster *c, struct activation *a, msec_t committed_at)
+{
+    bool takes_roles = !cluster_is_group(c) && !is_newcomer(c); /* in a group, the record gives the roles */
+
+    epoch_see(c, a->epoch + a->shard_count);
+    place_unnamed_nodes(c, a);
+    replace_activation(c, a, committed_at);
+    forget_elections(c);
+    if (takes_roles)
+        take_roles(c);
+    state_begin_generation(c, committed_at);
+    c->region->greeting_due = true;
+    region_on_generation(c);
+}
+
+void adoption_commit(struct cluster *c, struct activation *a)
+{
+    check(a->generation > c->generation && a->generation > 1 && a->generation <= CODEC_GENERATION_MAX);
+    enter_generation(c, a, c->now);
+    c->region->offer_due = true;
+}
+
+void adoption_reset(struct cluster *c)
+{
+    replace_activation(c, &(struct activation){0}, 0);
+    c->region->displaced = false;
+    region_on_generation(c);
+}
+
+/* ---- The bus ---- */
+
+void adoption_offer(struct cluster *c, const struct link *l)
+{
+    struct buf text = {0};
+
+    buf_append_format(&text, "%" PRId64 " ", c->now - c->region->committed_at);
+    activation_print(&c->region->activation, &text);
+    message_send_region(c, l, REGION_MESSAGE_ACTIVATION, buf_slice(&text));
+    buf_free(&text);
+}
+
+void adoption_send(struct cluster *c)
+{
+    struct region_state *r = c->region;
+
+    for (size_t i = 1; i < c->node_count && r->greeting_due; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (n->out == NULL || node_is(n, NODE_HANDSHAKE))
+            continue;
+        if (r->offer_due)
+            adoption_offer(c, n->out);
+        message_send_ping(c, n->out, CODEC_PING);
+    }
+    r->greeting_due = r->offer_due = false;
+}
+
+static bool read_message(struct slice bytes, int64_t *age_ms, struct activation *a)
+{
+    const uint8_t *space = bytes.size > 0 ? memchr(bytes.data, ' ', bytes.size) : NULL;
+    size_t digits = space != NULL ? (size_t)(space - bytes.data) : 0;
+
+    return space != NULL && num_parse_i64(slice_of(bytes.data, digits), age_ms) && *age_ms >= 0 &&
+           activation_parse(slice_of(space + 1, bytes.size - digits - 1), a);
+}
+
+/* CLUSTER MEET with a wrong address must not demote the masters of an unrelated cluster. */
+static bool is_foreign(const struct cluster *c, const struct activation *a)
+{
+    if (c->assigned_count == 0 || cluster_is_group(c))
+        return false;
+    for (size_t i = 0; i < c->node_count; i++)
+        if (activation_find_shard(a, c->nodes[i]->shard_id) != NULL)
+            return false;
+    return true;
+}
+
+void adoption_on_message(struct cluster *c, const struct node *sender, struct slice bytes)
+{
+    struct activation a = {0};
+    int64_t age_ms;
+
+    if (sender->generation <= c->generation)
+        return;
+    if (!read_message(bytes, &age_ms, &a) || a.generation != sender->generation)
+        action_log(c, LOG_WARNING, "Ignored a malformed activation from node %.40s", sender->id);
+    else if (a.generation == 1)
+        replace_activation(c, &a, 0);
+    else if (is_foreign(c, &a))
+        action_log(c, LOG_WARNING, "Node %.40s belongs to another cluster. Remove it with CLUSTER FORGET", sender->id);
+    else
+        enter_generation(c, &a, age_ms < c->now ? c->now - age_ms : 0);
+    activation_fini(&a);
+}

@@ -1,0 +1,27 @@
+/*
+ * adoption.h - entering a new generation, and passing it on to nodes that are still in an older one.
+ */
+#ifndef CAIRN_CLUSTER_REGION_ADOPTION_H
+#define CAIRN_CLUSTER_REGION_ADOPTION_H
+
+#include "cluster/region/region_state.h"
+
+/*
+ * Commits an activation of a newer generation: this node adopts it, and sends it to all others once that is durable. Takes the shards
+ * and zeroes *a.
+ */
+void adoption_commit(struct cluster *c, struct activation *a);
+
+/* Sends this node's activation on a link whose peer has an older generation. */
+void adoption_offer(struct cluster *c, const struct link *l);
+
+/* The body of a REGION_MESSAGE_ACTIVATION from a known node. */
+void adoption_on_message(struct cluster *c, const struct node *sender, struct slice bytes);
+
+/* Sends what an adoption has made due. */
+void adoption_send(struct cluster *c);
+
+/* CLUSTER RESET returns the node to generation 0. */
+void adoption_reset(struct cluster *c);
+
+#endif

@@ -1,0 +1,205 @@
+/*
+ * coverage.c - gives every shard a standby copy (docs/internals/regions.md).
+ *
+ * (1) Each node decides alone. All order the free nodes and the uncovered shards in the same way, and the n-th node takes the n-th shard.
+ * (2) The last complete standby copy of a shard with slots never moves.
+ * (3) A former master with keys joins no other shard by itself, because its writes may exist nowhere else.
+ */
+#include "cluster/region/coverage.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "cluster/failover/failover_state.h"
+#include "cluster/failover/role.h"
+#include "cluster/model/action.h"
+
+enum {
+    SETTLE_MS = 2000, /* a move must be due for so long, in case this node's view is about to change */
+    REVIEW_TICKS = 5,
+};
+
+/* Free nodes move in this order. */
+enum use { USE_SPARE, USE_SURPLUS, USE_EMPTY_SHARD, USE_NEEDED };
+
+/* The standby copies of one master. An array of them is indexed like the table of nodes. */
+struct copies {
+    unsigned count;
+    const struct node *kept; /* the complete copy that stays; NULL if none is complete */
+};
+
+static bool is_up(const struct cluster *c, const struct node *n)
+{
+    return n == c->myself || !node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE);
+}
+
+static bool is_neighbor(const struct cluster *c, const struct node *n)
+{
+    return node_same_region(n, c->myself) && is_up(c, n);
+}
+
+static bool is_available(const struct node *n)
+{
+    return (n->placement & CODEC_PLACEMENT_AVAILABLE) != 0;
+}
+
+static bool has_smaller_id(const struct node *a, const struct node *b)
+{
+    return strcmp(a->id, b->id) < 0;
+}
+
+static bool has_active_master(const struct node *n)
+{
+    return n->master != NULL && !node_is_standby(n->master);
+}
+
+static bool keeps_own_writes(const struct cluster *c)
+{
+    return node_is_master(c->myself) && cluster_has_keys(c);
+}
+
+bool coverage_is_available(const struct cluster *c)
+{
+    if (!node_is_standby(c->myself) || !c->replication || cluster_is_group(c) || keeps_own_writes(c))
+        return false;
+    return c->config.allow_replica_migration || !has_active_master(c->myself);
+}
+
+/* ---- The choice ---- */
+
+static bool stays_rather(const struct node *a, const struct node *b)
+{
+    return is_available(a) != is_available(b) ? is_available(b) : has_smaller_id(a, b);
+}
+
+static struct copies *count_copies(const struct cluster *c)
+{
+    struct copies *all = xcalloc(c->node_count, sizeof *all);
+
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+        struct copies *copies;
+
+        if (!is_neighbor(c, n) || n->master == NULL)
+            continue;
+        copies = &all[n->master->index];
+        copies->count++;
+        if ((n == c->myself ? cluster_my_offset(c) : n->repl_offset) > 0 && (copies->kept == NULL || stays_rather(n, copies->kept)))
+            copies->kept = n;
+    }
+    return all;
+}
+
+/* The node that owns the slots of n's shard; NULL if there is none. */
+static struct node *owner_in_shard(const struct cluster *c, const struct node *n)
+{
+    for (size_t i = 0; i < c->node_count; i++)
+        if (node_is_voter(c->nodes[i]) && node_same_shard(c->nodes[i], n))
+            return c->nodes[i];
+    return NULL;
+}
+
+static enum use use_of(const struct cluster *c, const struct copies *all, const struct node *n)
+{
+    if (!is_neighbor(c, n) || !is_available(n))
+        return USE_NEEDED;
+    if (n->master != NULL && node_is_voter(n->master))
+        return all[n->master->index].kept != NULL && all[n->master->index].kept != n ? USE_SURPLUS : USE_NEEDED;
+    if (owner_in_shard(c, n) != NULL) /* it is about to follow a failover */
+        return USE_NEEDED;
+    return has_active_master(n) ? USE_EMPTY_SHARD : USE_SPARE;
+}
+
+/* The uncovered master that follows `after` in the order of ids. */
+static struct node *next_uncovered(const struct cluster *c, const struct copies *all, const struct node *after)
+{
+    struct node *next = NULL;
+
+    for (size_t i = 1; i < c->node_count; i++) {
+        struct node *n = c->nodes[i];
+
+        if (node_is_voter(n) && is_up(c, n) && all[i].count == 0 && (after == NULL || has_smaller_id(after, n)) &&
+            (next == NULL || has_smaller_id(n, next)))
+            next = n;
+    }
+    return next;
+}
+
+/* Rule 1. */
+static struct node *my_uncovered(const struct cluster *c, const struct copies *all)
+{
+    enum use mine = use_of(c, all, c->myself);
+    struct node *master = mine != USE_NEEDED ? next_uncovered(c, all, NULL) : NULL;
+
+    for (size_t i = 1; i < c->node_count && master != NULL; i++) {
+        enum use theirs = use_of(c, all, c->nodes[i]);
+
+        if (theirs < mine || (theirs == mine && has_smaller_id(c->nodes[i], c->myself)))
+            master = next_uncovered(c, all, master);
+    }
+    return master;
+}
+
+static struct node *least_covered(const struct cluster *c, const struct copies *all)
+{
+    struct node *best = NULL;
+
+    for (size_t i = 1; i < c->node_count; i++)
+        if (node_is_voter(c->nodes[i]) && is_up(c, c->nodes[i]) && (best == NULL || all[i].count < all[best->index].count))
+            best = c->nodes[i];
+    return best;
+}
+
+/* NULL if this node stays where it is. A replica cannot become a spare again, so one without a master goes somewhere in any case. */
+static struct node *choose_master(const struct cluster *c)
+{
+    struct copies *all = count_copies(c);
+    struct node *master = my_uncovered(c, all);
+
+    if (master == NULL && !node_is_master(c->myself) && (c->region->displaced || !has_active_master(c->myself)))
+        master = least_covered(c, all);
+    free(all);
+    return master;
+}
+
+/* ---- Moving ---- */
+
+static void move(struct cluster *c, struct node *master, const char *reason)
+{
+    action_log(c, LOG_NOTICE, "Becoming a replica of %.40s, because %s", master->id, reason);
+    role_follow(c, master);
+    c->region->move_at = 0;
+}
+
+/* A former master that has been emptied, or has been given slots, is an ordinary master again. */
+static void review_displacement(struct cluster *c)
+{
+    if (c->region->displaced && node_is_master(c->myself) && (c->myself->slot_count > 0 || !cluster_has_keys(c))) {
+        c->region->displaced = false;
+        cluster_changed(c);
+    }
+}
+
+void coverage_tick(struct cluster *c)
+{
+    struct region_state *r = c->region;
+    const struct node *me = c->myself;
+    struct node *master;
+
+    if (c->ticks % REVIEW_TICKS != 0 || cluster_is_group(c) || !c->replication || r->pinned)
+        return;
+    review_displacement(c);
+    if (!node_is_standby(me) && !r->displaced)
+        return;
+    if ((r->displaced || me->master == NULL || !node_is_voter(me->master)) && (master = owner_in_shard(c, me)) != NULL && master != me) {
+        move(c, master, "it is the master of this node's shard");
+        return;
+    }
+    master = c->assigned_count == SLOTS ? choose_master(c) : NULL;
+    if (master == NULL)
+        r->move_at = 0;
+    else if (r->move_at == 0)
+        r->move_at = c->now + SETTLE_MS;
+    else if (c->now >= r->move_at)
+        move(c, master, "its shard has the fewest copies in this region");
+}

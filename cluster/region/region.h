@@ -1,0 +1,56 @@
+/*
+ * region.h - what the core and its driver exchange about regions (docs/internals/regions.md).
+ */
+#ifndef CAIRN_CLUSTER_REGION_REGION_H
+#define CAIRN_CLUSTER_REGION_REGION_H
+
+#include "cluster/model/step.h"
+
+/* Faults that the simulator must find. Never set elsewhere. */
+enum {
+    REGION_BUG_OLD_GENERATION_COUNTS = 1 << 0, /* a message from another generation is handled like any other */
+    REGION_BUG_STANDBY_STANDS = 1 << 1,        /* a standby node stands for election, and gets votes */
+    REGION_BUG_SURPLUS_KEPT = 1 << 2,          /* a new master keeps the keys of slots that it was not given */
+};
+
+/* CLUSTER_EVENT_REGION. Exactly one member is set. It is borrowed during the step. */
+struct region_event {
+    const struct holdings_event *holdings;
+
+    const struct promotion_event *promotion;
+};
+
+/* CLUSTER_REGION. Exactly one member is set. It is borrowed until the next step. */
+struct region_action {
+    const struct holdings_action *holdings;
+
+    /*
+     * The status has changed; START reports it too, if the node has a region or a generation. It follows the PERSIST of the change,
+     * and precedes every PROMOTE, MAP and REPLICATE of a new generation.
+     */
+    const struct region_status *status;
+
+    const struct promotion_action *promotion;
+};
+
+struct region_status {
+    uint64_t generation;              /* 0: no region is active yet */
+    char name[CLUSTER_REGION_SIZE];   /* this node's region, or "" */
+    char active[CLUSTER_REGION_SIZE]; /* "" in generation 0 */
+    bool standby;                     /* this node is a standby node */
+    unsigned standby_nodes;           /* in the whole cluster, this node included */
+    unsigned standby_copies;          /* those of them that replicate this node's shard, whether they are up or not */
+};
+
+struct region_status region_status(const struct cluster *c);
+
+/* Generation 1 resets nothing, so nodes of generations 0 and 1 work together. All other generations exclude each other. */
+static inline bool region_generations_match(uint64_t a, uint64_t b)
+{
+    return a == b || (a <= 1 && b <= 1);
+}
+
+/* Why this node cannot take that name, or none (""), as its region now; NULL if it can. */
+const char *region_refuses_name(const struct cluster *c, const char *name);
+
+#endif

@@ -1,0 +1,44 @@
+/*
+ * region_state.h - the state of regions, c->region. The generation and each node's region are in the model.
+ */
+#ifndef CAIRN_CLUSTER_REGION_REGION_STATE_H
+#define CAIRN_CLUSTER_REGION_REGION_STATE_H
+
+#include "cluster/bus/bus_state.h"
+#include "cluster/region/activation.h"
+#include "cluster/region/region.h"
+
+/* On the wire: never renumber. */
+enum region_message_kind {
+    REGION_MESSAGE_ACTIVATION = 1,
+    REGION_MESSAGE_HOLDINGS = 2,
+    REGION_MESSAGE_PROMOTION = 3,
+};
+
+struct region_state {
+    struct holdings_state *holdings; /* owned */
+
+    unsigned bugs;
+    struct activation activation;  /* of c->generation */
+    msec_t committed_at;           /* on this node's clock; 0: long ago, or before this process started */
+    bool offer_due, greeting_due;  /* at the end of the step, all nodes get the activation and a PING */
+    bool displaced;                /* this node has data of an older generation, and no master in this one yet */
+    msec_t move_at;                /* when it changes shards; 0: no move is due */
+    struct region_status reported; /* to the driver */
+    bool pinned;                   /* a promotion or switchover relies on this node keeping its region and its shard */
+
+    struct promotion_state *promotion; /* owned */
+};
+
+/* The name of the active region; "" in generation 0. */
+static inline const char *region_active(const struct cluster *c)
+{
+    return c->region->activation.region;
+}
+
+static inline bool region_has_bug(const struct cluster *c, unsigned bug)
+{
+    return (c->region->bugs & bug) != 0;
+}
+
+#endif

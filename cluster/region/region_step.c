@@ -1,0 +1,159 @@
+/*
+ * region_step.c - passes events and messages to the parts of this folder, and reports the status to the driver.
+ */
+#include "cluster/region/region_step.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "cluster/bus/message.h"
+#include "cluster/failover/failover_state.h"
+#include "cluster/model/action.h"
+#include "cluster/region/adoption.h"
+#include "cluster/region/coverage.h"
+#include "cluster/region/standby.h"
+
+struct region_state *region_state_new(const struct cluster_options *options)
+{
+    struct region_state *r = xcalloc(1, sizeof *r);
+
+    r->bugs = options->region_bugs;
+    return r;
+}
+
+void region_state_free(struct region_state *r)
+{
+    activation_fini(&r->activation);
+    free(r);
+}
+
+/* ---- nodes.conf ---- */
+
+/* The activation is no number, so versions without regions refuse the file. */
+void region_print(const struct cluster *c, struct buf *out)
+{
+    if (c->generation == 0)
+        return;
+    buf_append_str(out, " activation ");
+    activation_print(&c->region->activation, out);
+    if (c->region->displaced)
+        buf_append_str(out, " displaced 1");
+}
+
+bool region_parse(struct cluster *c, struct slice name, struct slice text, bool *good)
+{
+    if (slice_equal(name, SLICE_LITERAL("activation"))) {
+        *good = c->generation == 0 && activation_parse(text, &c->region->activation);
+        c->generation = c->region->activation.generation;
+    } else if (slice_equal(name, SLICE_LITERAL("displaced"))) {
+        *good = c->region->displaced = c->generation > 1 && slice_equal(text, SLICE_LITERAL("1"));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* ---- Events and messages ---- */
+
+void region_on_event(struct cluster *c, const struct region_event *event)
+{
+    (void)c;
+    (void)event;
+}
+
+bool region_accepts(const struct cluster *c, const struct codec_header *h)
+{
+    return region_generations_match(h->generation, c->generation) || region_has_bug(c, REGION_BUG_OLD_GENERATION_COUNTS);
+}
+
+void region_on_header(struct cluster *c, struct node *sender, const struct codec_header *h)
+{
+    bool has_arrived = c->generation > 1 && h->generation == c->generation && sender->generation != c->generation;
+
+    sender->generation = h->generation;
+    standby_set_region(c, sender, h->region);
+    if (has_arrived && sender->out != NULL) /* its answers have not counted so far */
+        message_send_ping(c, sender->out, CODEC_PING);
+}
+
+void region_on_message(struct cluster *c, struct node *sender, const struct link *l, const struct codec_region *message)
+{
+    (void)l;
+    if (message->kind == REGION_MESSAGE_ACTIVATION)
+        adoption_on_message(c, sender, message->bytes);
+    if (sender->generation != c->generation)
+        return;
+}
+
+void region_on_generation(struct cluster *c)
+{
+    c->yielded = c->region->pinned = false;
+    c->region->move_at = 0;
+}
+
+/* ---- The step ---- */
+
+void region_run(struct cluster *c, enum cluster_event_type type)
+{
+    if (type == CLUSTER_EVENT_START && (c->generation > 0 || c->myself->region[0] != '\0'))
+        c->region->reported.generation = UINT64_MAX; /* the driver may have read a status that the start changes */
+    if (type == CLUSTER_EVENT_TICK || c->map_due)
+        standby_review(c, type == CLUSTER_EVENT_START || type == CLUSTER_EVENT_CONFIG);
+    if (type == CLUSTER_EVENT_TICK)
+        coverage_tick(c);
+}
+
+void region_send(struct cluster *c)
+{
+    adoption_send(c);
+}
+
+/* ---- The driver ---- */
+
+void region_add_action(struct cluster *c, struct region_action action)
+{
+    struct region_action *copy = action_take(c, sizeof *copy);
+
+    *copy = action;
+    action_persist(c, false);
+    action_add(c, CLUSTER_REGION)->region = copy;
+}
+
+struct region_status region_status(const struct cluster *c)
+{
+    struct region_status status = {
+        .generation = c->generation,
+        .standby = node_is_standby(c->myself),
+        .standby_nodes = c->standby_count,
+        .standby_copies = standby_copies(c),
+    };
+
+    memcpy(status.name, c->myself->region, sizeof status.name);
+    memcpy(status.active, region_active(c), sizeof status.active);
+    return status;
+}
+
+static bool is_same_role(const struct region_status *a, const struct region_status *b)
+{
+    return a->generation == b->generation && a->standby == b->standby && strcmp(a->name, b->name) == 0 && strcmp(a->active, b->active) == 0;
+}
+
+void region_report(struct cluster *c)
+{
+    struct region_status status = region_status(c), *last = &c->region->reported, *copy;
+
+    if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies)
+        return;
+    if (!is_same_role(&status, last) && status.generation > 0)
+        action_log(c, LOG_NOTICE, "Region %s is active in generation %" PRIu64 ". This node is %s", status.active, status.generation,
+                   status.standby ? "a standby node" : "active");
+    copy = action_take(c, sizeof *copy);
+    *copy = *last = status;
+    region_add_action(c, (struct region_action){.status = copy});
+}
+
+void region_held_slots(const struct cluster *c, uint8_t out[SLOT_BYTES])
+{
+    memset(out, c->failover->changed_shard ? 0 : UINT8_MAX, SLOT_BYTES);
+}

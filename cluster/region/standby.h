@@ -1,0 +1,21 @@
+/*
+ * standby.h - decides which region each node belongs to, and which nodes are standby nodes.
+ */
+#ifndef CAIRN_CLUSTER_REGION_STANDBY_H
+#define CAIRN_CLUSTER_REGION_STANDBY_H
+
+#include "cluster/region/region_state.h"
+
+/* Sets the region of a node, and with it NODE_STANDBY. */
+void standby_set_region(struct cluster *c, struct node *n, const char *name);
+
+/* Sets NODE_STANDBY of all nodes whose region is known. */
+void standby_classify(struct cluster *c);
+
+/* Follows the `region` directive as far as that is safe, and begins or ends generation 1. With `warn`, it logs an ignored directive. */
+void standby_review(struct cluster *c, bool warn);
+
+/* The standby nodes that replicate this node's shard, whether they are up or not. */
+unsigned standby_copies(const struct cluster *c);
+
+#endif
