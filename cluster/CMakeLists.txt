@@ -74,6 +74,7 @@ room(cluster
         sync/roster.c
         sync/round.c
         sync/sync_driver.c
+        sync/sync_region.c
         sync/sync_role.c
         sync/sync_shard.c
         sync/term.c

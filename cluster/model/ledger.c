@@ -3,6 +3,7 @@
  */
 #include "cluster/model/ledger.h"
 
+#include "base/num.h"
 #include "cluster/model/ranges.h"
 
 #define FORMAT "1"
@@ -38,6 +39,8 @@ const struct ledger_move *ledger_find_slot(const struct ledger *l, enum ledger_s
 void ledger_print(const struct ledger *l, struct buf *out)
 {
     buf_append_format(out, FORMAT " %s", l->shard);
+    if (l->generation != 0)
+        buf_append_format(out, " generation=%llu", (unsigned long long)l->generation);
     for (size_t i = 0; i < sizeof sets / sizeof *sets; i++) {
         uint8_t bits[SLOT_BYTES] = {0};
 
@@ -112,7 +115,10 @@ bool ledger_parse(struct slice text, struct ledger *out)
 {
     memset(out->slots, LEDGER_PLAIN, sizeof out->slots);
     out->move_count = 0;
+    out->generation = 0;
     if (text.size > LEDGER_TEXT_MAX || !slice_equal(cut(&text, ' '), SLICE_LITERAL(FORMAT)) || !parse_id(cut(&text, ' '), out->shard))
+        return false;
+    if (slice_skip(&text, "generation=") && (!num_parse_u64(cut(&text, ' '), &out->generation) || out->generation == 0))
         return false;
     for (size_t i = 0; i < sizeof sets / sizeof *sets; i++) {
         uint8_t bits[SLOT_BYTES] = {0};

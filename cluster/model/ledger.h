@@ -7,6 +7,8 @@
  * The text is the same in the file and in the replication stream:
  *
  *     1 shard taken=0-5,7 stale= away=9 leaving=name:shard:10-20 given=name:shard:9 claimed=name:shard:7
+ *
+ * After the active region has changed, the word generation=N follows the shard.
  */
 #ifndef CAIRN_CLUSTER_MODEL_LEDGER_H
 #define CAIRN_CLUSTER_MODEL_LEDGER_H
@@ -47,6 +49,7 @@ struct ledger_move {
 
 struct ledger {
     char shard[LEDGER_ID_SIZE + 1]; /* whose ledger this is; it means nothing to a node of another shard */
+    uint64_t generation;            /* see ledger_generation; it means nothing after a later change of the active region */
     uint8_t slots[SLOTS];           /* enum ledger_slot. A slot is LEDGER_LEAVING if and only if one leaving move has it */
     size_t move_count;
     struct ledger_move moves[LEDGER_MOVES_MAX];

@@ -25,6 +25,7 @@
 #include "cluster/ownership/inherit.h"
 #include "cluster/region/region_step.h"
 #include "cluster/region/standby.h"
+#include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 
 /* ---- Forgetting the old generation ---- */
@@ -179,6 +180,7 @@ static void enter_generation(struct cluster *c, struct activation *a, msec_t com
     forget_elections(c);
     if (takes_roles)
         take_roles(c);
+    sync_region_adopt(c, takes_roles || cluster_is_group(c) ? activation_find_shard(&c->region->activation, c->myself->shard_id) : NULL);
     state_begin_generation(c, committed_at);
     c->region->greeting_due = true;
     region_on_generation(c);

@@ -20,9 +20,16 @@
 
 /* ---- Reading ---- */
 
+uint64_t ledger_generation(const struct cluster *c)
+{
+    return c->generation > 1 ? c->generation : 0;
+}
+
 const struct ledger *ledger_of(const struct cluster *c)
 {
-    return c->sync->ledger != NULL && strcmp(c->sync->ledger->ledger.shard, c->myself->shard_id) == 0 ? &c->sync->ledger->ledger : NULL;
+    const struct ledger *l = c->sync->ledger != NULL ? &c->sync->ledger->ledger : NULL;
+
+    return l != NULL && l->generation == ledger_generation(c) && strcmp(l->shard, c->myself->shard_id) == 0 ? l : NULL;
 }
 
 enum ledger_slot ledger_slot_state(const struct cluster *c, slot_t slot)
@@ -42,7 +49,7 @@ struct ledger_versions ledger_versions(const struct cluster *c)
 
 static bool leads_shard(const struct node *n, const char *shard)
 {
-    return node_is_master(n) && !node_is(n, NODE_HANDSHAKE) && strcmp(n->shard_id, shard) == 0;
+    return node_is_master(n) && !node_is(n, NODE_HANDSHAKE | NODE_STANDBY) && strcmp(n->shard_id, shard) == 0;
 }
 
 const char *ledger_peer_master(const struct cluster *c, const char *shard, unsigned turn)
@@ -137,6 +144,7 @@ void ledger_clear(struct cluster *c, struct ledger_state *st)
     snprintf(l->shard, sizeof l->shard, "%s", c->myself->shard_id);
     memset(l->slots, LEDGER_PLAIN, sizeof l->slots);
     l->move_count = 0;
+    l->generation = ledger_generation(c);
     touch(st);
 }
 

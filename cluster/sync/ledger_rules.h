@@ -49,6 +49,9 @@ struct ledger_versions {
 };
 struct ledger_versions ledger_versions(const struct cluster *c);
 
+/* The generation whose ledgers count. It is 0 until the active region changes for the first time. */
+uint64_t ledger_generation(const struct cluster *c);
+
 /* The ledger of this node's shard; NULL if there is none. Borrowed until the next step. */
 const struct ledger *ledger_of(const struct cluster *c);
 enum ledger_slot ledger_slot_state(const struct cluster *c, slot_t slot);

@@ -75,6 +75,8 @@ static const char *objection(const struct cluster *c, const struct sync_member *
 
     if (n == NULL || n == c->myself || node_is(n, NODE_HANDSHAKE))
         return "it is not a known node";
+    if (node_is_standby(n))
+        return "it is in the standby region";
     if (node_is(n, NODE_FAIL))
         return "it has failed";
     if (diagnosis_is_stalled_alone(c, n))
@@ -222,13 +224,15 @@ static bool add_member(struct cluster *c, struct sync_record *next)
  * of that, it may answer clients. It also means that at most one set of a shard is ever marked on.
  *
  * Only a node itself can say which shard it is in, so every known node must have answered since the set was created. The answer also
- * shows whether it can be a witness.
+ * shows whether it can be a witness. A standby node need not answer, because only an activation can make it a master (rule 22).
  */
 static bool may_turn_on(const struct cluster *c)
 {
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
+        if (node_is_standby(n))
+            continue;
         if (round_awaits_adoption(c, n))
             return false;
         if (n->sync.pinged_at < c->sync->own_since && !node_is(n, NODE_HANDSHAKE))

@@ -20,7 +20,7 @@ enum { SYNC_WAITS_MAX = 2 * SYNC_MEMBERS_MAX };
  *     Whenever `promise` has risen, it sends CLUSTER_EVENT_REPLICATION right after the step: a candidate waits for that report.
  * (2) If `term` has changed, the old term is over: nothing more is committed or released in it, and its acknowledgements and leases are
  *     forgotten. (If `turned_off` is set, held replies may be released.) A master that may have lost the end of its log
- *     must have forked the log's history before it feeds a replica. Between two sets there is always a view in SYNC_OFF.
+ *     must have forked the log's history before it feeds a replica. Between two sets of a generation there is a view in SYNC_OFF.
  * (3) It commits and releases output only while `leading`, with acknowledgements and leases from all of `waits`.
  *
  * A member may be promoted although the driver does not call its data `whole`. It then abandons a full sync and keeps the data in place.
@@ -35,6 +35,7 @@ struct sync_view {
     uint64_t promise;          /* 0 without a record */
     struct sync_record record; /* the newest of this node's shard; term 0: none. In SYNC_OFF it may be a record marked off */
     bool member;               /* `self` is in `record` */
+    bool standby;              /* this node is in the standby region: it grants no lease, and is sent only committed writes (rule 22) */
     bool standing;             /* it is asking for a term. A replica keeps its link, but does not open a new one meanwhile */
 
     /* On a master. */

@@ -74,6 +74,10 @@ static const char *on_turn_off(struct cluster *c)
 
 static const char *on_reset(struct cluster *c)
 {
+    if (node_is_standby(c->myself))
+        return "ERR this node is in the standby region. If the active region is gone, run cairn-cluster promote";
+    if (c->yielded)
+        return "ERR this node has yielded in a switchover. See CLUSTER REGION STATUS";
     if (!sync_is_active(c) || !c->replication)
         return "ERR synchronous replication is off";
     if (c->sync->term.reset)
@@ -131,6 +135,7 @@ static void fill(const struct cluster *c, struct sync_view *v)
     v->stopping = v->state == SYNC_ON && (v->record.mark != SYNC_ON || s->roster.turn_off);
     v->promise = s->own->promise;
     v->member = sync_is_member(c);
+    v->standby = node_is_standby(c->myself);
     v->standing = s->term.phase == TERM_STANDING;
     v->witnesses_reachable = round_reachable(c, &v->record);
     if (s->term.phase != TERM_HELD)
@@ -146,7 +151,7 @@ static bool is_same(const struct sync_view *a, const struct sync_view *b)
     if (a->state != b->state || !sync_member_equal(&a->self, &b->self) || a->promise != b->promise || a->member != b->member ||
         !sync_record_same_set(&a->record, &b->record) || sync_record_compare(&a->record, &b->record) != 0 || a->standing != b->standing)
         return false;
-    if (a->stopping != b->stopping || a->turned_off != b->turned_off)
+    if (a->stopping != b->stopping || a->turned_off != b->turned_off || a->standby != b->standby)
         return false;
     if (a->term != b->term || a->leading != b->leading || a->changing != b->changing || a->enough_copies != b->enough_copies ||
         a->wait_count != b->wait_count || a->witnesses_reachable != b->witnesses_reachable || a->members_dropped != b->members_dropped)

@@ -238,7 +238,8 @@ static void ask_next_member(struct cluster *c)
         unsigned place = (c->sync->asked + i) % record->member_count;
         struct node *n = node_find(c, record->members[place].node);
 
-        if (n == NULL || n->master != c->myself || !round_reaches(c, n) || !message_send_plain(c, n, CODEC_MFSTART, CODEC_MFLAG_FORCE_ACK))
+        if (n == NULL || !node_is_active_replica(n, c->myself) || !round_reaches(c, n) ||
+            !message_send_plain(c, n, CODEC_MFSTART, CODEC_MFLAG_FORCE_ACK))
             continue;
         action_log(c, LOG_WARNING, "Asking replica %s to take over, because this master is not in the in-sync set", n->id);
         c->sync->asked = place;

@@ -85,19 +85,24 @@ static void renew_copy(struct cluster *c)
 
 /* ---- Joining and leaving a set ---- */
 
+void sync_stand_down(struct cluster *c, const char *reason)
+{
+    term_end(c, reason);
+    round_end(c, ROUND_TERM);
+    round_end(c, ROUND_PROBE);
+    c->sync->term.reset = c->sync->roster.turn_off = false;
+    c->sync->term.retry_at = c->sync->term.yield_until = 0;
+    c->sync->usurped_since = c->sync->orphaned_since = c->sync->deposed_since = 0;
+}
+
 void sync_leave(struct cluster *c)
 {
     if (c->sync->own == NULL)
         return;
     if (c->sync->term.phase == TERM_HELD && c->myself->slot_count == 0)
         roster_dissolve(c);
-    term_end(c, "this node leaves the shard");
+    sync_stand_down(c, "this node leaves the shard");
     sync_driver_say(c); /* held replies end with the term, and are not released as if the mode had been turned off */
-    round_end(c, ROUND_TERM);
-    round_end(c, ROUND_PROBE);
-    c->sync->term.reset = c->sync->roster.turn_off = false;
-    c->sync->term.retry_at = c->sync->term.yield_until = 0;
-    c->sync->usurped_since = c->sync->orphaned_since = c->sync->deposed_since = 0;
     c->sync->own->known_at = c->now;
     c->sync->own = NULL;
     renew_copy(c);
@@ -244,9 +249,13 @@ static void run_term(struct cluster *c)
 
 void sync_run(struct cluster *c)
 {
+    const bool is_standby_spare = node_is_standby(c->myself) && node_is_master(c->myself) && !cluster_is_group(c);
+
+    if (is_standby_spare && sync_is_last_master(c) && !cluster_has_keys(c)) /* it created the set before it knew the active region */
+        sync_leave(c);
     if (c->sync->own != NULL)
         run_term(c);
-    if (sync_is_active(c) || c->sync->term.phase == TERM_HELD || cluster_is_group(c))
+    if (sync_is_active(c) || c->sync->term.phase == TERM_HELD || cluster_is_group(c) || is_standby_spare)
         return;
     /* The record that is marked off may be half stored, and a later term may bring back the one before it. */
     if (sync_is_member(c) && !sync_has_bug(c, SYNC_BUG_NO_COPY_ID))

@@ -58,6 +58,9 @@ void sync_note_capable(struct cluster *c, struct node *n, bool capable);
 /* A node that keeps no record yet makes this one that of its own shard. */
 void sync_enter(struct cluster *c, const struct sync_record *record);
 
+/* Ends this node's term or candidacy, and forgets its plans for the set. */
+void sync_stand_down(struct cluster *c, const char *reason);
+
 /* This node leaves its set. It keeps promise and record as a witness does. */
 void sync_leave(struct cluster *c);
 

@@ -119,7 +119,7 @@ void term_on_refusal(struct cluster *c)
 
 static bool wants_term(const struct cluster *c)
 {
-    if (!sync_is_active(c) || !c->replication)
+    if (!sync_is_active(c) || !c->replication || node_is_standby(c->myself) || c->yielded)
         return false;
     if (c->sync->term.reset)
         return true;

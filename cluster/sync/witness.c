@@ -128,6 +128,13 @@ void witness_clear(struct cluster *c)
     c->sync->own = NULL;
 }
 
+void witness_forget_others(struct cluster *c)
+{
+    for (size_t i = c->sync->entry_count; i-- > 0;)
+        if (c->sync->entries[i] != c->sync->own)
+            remove_at(c, i);
+}
+
 void witness_start(struct cluster *c)
 {
     for (size_t i = 0; i < c->sync->entry_count; i++)
@@ -219,7 +226,7 @@ void witness_on_request(struct cluster *c, struct node *sender, struct link *l, 
     struct codec_sync answer = {.request = request->request};
     const struct sync_entry *e;
 
-    if (request->record.term == 0)
+    if (request->record.term == 0 || (c->yielded && h->type == CODEC_SYNC_ASK && request->term != 0))
         return;
     if ((h->type == CODEC_SYNC_STORE || request->term != 0) && diagnosis_skips_record(c, &request->record))
         return;

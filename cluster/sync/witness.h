@@ -32,6 +32,9 @@ void witness_tick(struct cluster *c);
 /* Forgets everything: the node has a new id, or the core ends. */
 void witness_clear(struct cluster *c);
 
+/* Forgets all sets but that of this node's own shard. */
+void witness_forget_others(struct cluster *c);
+
 /* nodes.conf. Parsing returns false for anything but a list of valid entries of different sets. */
 void witness_print(const struct cluster *c, struct buf *out);
 bool witness_parse(struct cluster *c, struct slice text) WARN_UNUSED;

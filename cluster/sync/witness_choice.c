@@ -51,6 +51,8 @@ static enum tier tier_of(const struct cluster *c, const struct node *n, bool pre
 {
     bool downgraded = !n->sync.capable && n->out != NULL && n->out->pongs > 0;
 
+    if (node_is_standby(n))
+        return TIER_NONE;
     if (present && (node_is(n, NODE_FAIL) || downgraded))
         return TIER_FAILED;
     if (!present && (!n->sync.capable || node_is(n, NODE_FAIL) || !round_reaches(c, n)))
@@ -182,7 +184,7 @@ static struct choice working_list(const struct cluster *c, const struct sync_rec
     for (unsigned i = 0; i < record->witness_count; i++) {
         const struct node *n = node_find(c, record->witnesses[i]);
 
-        if (n == NULL || tier_of(c, n, true) == TIER_FAILED || present.count == WANTED_MAX)
+        if (n == NULL || tier_of(c, n, true) >= TIER_FAILED || present.count == WANTED_MAX)
             return (struct choice){0};
         present.nodes[present.count++] = n;
     }
@@ -257,7 +259,7 @@ bool witness_choice_repair(const struct cluster *c, struct sync_record *record)
         const struct node *n = node_find(c, record->witnesses[i]);
         struct sync_record next = *record;
 
-        if (is_chosen(&choice, record->witnesses[i]) || (n != NULL && (!node_is(n, NODE_FAIL) || round_reaches(c, n))))
+        if (is_chosen(&choice, record->witnesses[i]) || (n != NULL && (!node_is(n, NODE_FAIL | NODE_STANDBY) || round_reaches(c, n))))
             continue;
         for (unsigned k = 0; k < choice.count; k++)
             if (!sync_record_has_witness(record, choice.nodes[k]->id) && sync_record_add_witness(record, choice.nodes[k]->id))

@@ -62,7 +62,7 @@ static void save_ledger(struct cluster_service *s, const struct cluster_actions 
             atomic_store(&s->sync_state, todo->list[i].view->state);
     if (s->repl == NULL || !node_is_cluster(s->node))
         return;
-    repl_ledger_set_shard(s->repl, report_my_shard_id(s->core));
+    repl_ledger_set_shard(s->repl, report_my_shard_id(s->core), ledger_generation(s->core));
     if (ledger_versions(s->core).latest == ledger_versions(s->core).saved || node_is_replica(s->node) ||
         clients_paused(node_clients(s->node)) != CLIENT_PAUSE_NONE)
         return;

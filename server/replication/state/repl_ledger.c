@@ -24,6 +24,7 @@
 
 struct repl_ledger {
     char service_shard[LEDGER_ID_SIZE + 1]; /* the cluster service's: `shard`, to compare it without the lock */
+    uint64_t generation;                    /* changed under lock, and only by the cluster service */
 
     pthread_mutex_t lock;
     struct buf text;                /* Under lock: what the file holds; empty: there is none */
@@ -66,7 +67,7 @@ static struct ledger *parse(struct slice text)
 /* Under lock. */
 static void publish(struct repl_ledger *l)
 {
-    const bool ours = l->value != NULL && strcmp(l->value->shard, l->shard) == 0;
+    const bool ours = l->value != NULL && strcmp(l->value->shard, l->shard) == 0 && l->value->generation == l->generation;
 
     for (unsigned s = 0; s < SLOTS && l->value != NULL; s++) {
         const uint8_t state = ours ? l->value->slots[s] : (uint8_t)LEDGER_PLAIN;
@@ -155,15 +156,16 @@ bool repl_ledger_take(struct repl *r, struct buf *text)
     return true;
 }
 
-void repl_ledger_set_shard(struct repl *r, const char *shard)
+void repl_ledger_set_shard(struct repl *r, const char *shard, uint64_t generation)
 {
     struct repl_ledger *l = r->ledger;
 
-    if (strcmp(l->service_shard, shard) == 0)
+    if (strcmp(l->service_shard, shard) == 0 && l->generation == generation)
         return;
     snprintf(l->service_shard, sizeof l->service_shard, "%s", shard);
     pthread_mutex_lock(&l->lock);
     memcpy(l->shard, l->service_shard, sizeof l->shard);
+    l->generation = generation;
     publish(l);
     pthread_mutex_unlock(&l->lock);
 }

@@ -30,8 +30,8 @@ bool repl_ledger_take(struct repl *r, struct buf *text) WARN_UNUSED;
 /* On a master: saves a new version and appends it to the log. Ends the process if the disk fails. */
 void repl_ledger_write(struct repl *r, struct slice text);
 
-/* This node's shard. The ledger of another shard names no slot. */
-void repl_ledger_set_shard(struct repl *r, const char *shard);
+/* This node's shard, and its ledger_generation. The ledger of another shard or generation names no slot. */
+void repl_ledger_set_shard(struct repl *r, const char *shard, uint64_t generation);
 
 /* ---- For routing and migration ---- */
 

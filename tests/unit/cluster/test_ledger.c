@@ -1,6 +1,7 @@
 /*
  * test_ledger.c - the ledger of a synchronous shard: its text, its changes, and what it makes of the slot map.
  */
+#include "cluster/region/adoption.h"
 #include "cluster/sync/ledger_rules.h"
 #include "scene.h"
 #include "tests/unit/suite.h"
@@ -499,6 +500,34 @@ START_TEST(ledger__of_another_shard_means_nothing)
 }
 END_TEST
 
+/* The standby of the target had not received the keys, so the activation gives the slot back to the source. */
+START_TEST(activation__voids_the_ledger_also_if_the_node_restarts_before_it_has_saved_a_new_one)
+{
+    static const char *const ledgers[] = {"taken=6000 stale=150 away= given=" NAME ":" PEER ":150",
+                                          "taken= stale= away= leaving=" NAME ":" PEER ":150"};
+    struct activation a = {.generation = 2, .region = "west", .epoch = 10};
+    static struct lab again;
+    struct shard s;
+
+    scene_open_shard(&s);
+    load(&s.l, ledgers[_i]);
+    s.l.keys[OURS] = 7;
+    bit_set(activation_add(&a, report_my_shard_id(s.l.core), cluster_my_id(s.l.core))->slots, OURS);
+    adoption_commit(s.l.core, &a);
+    commit(&s.l);
+    ck_assert(owns(&s.l, OURS) && !owns(&s.l, THEIRS) && !deletes(&s.l, OURS));
+    ck_assert(value.generation == 2 && value.move_count == 0 && value.slots[OURS] == LEDGER_PLAIN);
+
+    scene_restart(&again, &s.l, true);
+    load(&again, ledgers[_i]);
+    commit(&again);
+    ck_assert(owns(&again, OURS) && !owns(&again, THEIRS));
+    ck_assert_int_eq(ledger_slot_state(again.core, OURS), LEDGER_PLAIN);
+    lab_close(&again);
+    lab_close(&s.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -526,5 +555,6 @@ int main(void)
     tcase_add_test(tests, ledger__claims_a_taken_slot_again_that_an_old_claim_has_taken_away);
     tcase_add_test(tests, ledger__ends_with_the_mode_once_no_move_is_left);
     tcase_add_test(tests, ledger__of_another_shard_means_nothing);
+    tcase_add_loop_test(tests, activation__voids_the_ledger_also_if_the_node_restarts_before_it_has_saved_a_new_one, 0, 2);
     return suite_run("ledger", tests);
 }
