@@ -330,6 +330,16 @@ enum err acl_group_repeat(struct acl *a, bool may_wait, lsn_t *end)
     return e;
 }
 
+void acl_group_print(struct acl *a, struct buf *out)
+{
+    if (!acl_is_shared(a))
+        return;
+    buf_append_str(out, MARK_PREFIX);
+    pthread_mutex_lock(&a->group->changing);
+    print(a, &a->users, out);
+    pthread_mutex_unlock(&a->group->changing);
+}
+
 static void log_overruled_configuration(void)
 {
     log_event(LOG_WARNING,

@@ -20,6 +20,7 @@
 #include "base/types.h"
 
 struct acl;
+struct buf;
 struct call;
 struct node;
 
@@ -41,6 +42,9 @@ void acl_group_on_mark(struct acl *a, void *context, acl_log_mark *log_mark);
 
 /* On a master, logs the whole table and sets *end to the end of that mark. ERR_COLD: it would have to wait. Errors of the disk. */
 enum err acl_group_repeat(struct acl *a, bool may_wait, lsn_t *end) WARN_UNUSED;
+
+/* Appends the whole table as a message for acl_group_follow. */
+void acl_group_print(struct acl *a, struct buf *out);
 
 /* On a replica, takes the message of a PING in the stream, before that is logged. ERR_INVALID: a malformed change. Errors of the disk. */
 enum err acl_group_follow(struct acl *a, struct slice message) WARN_UNUSED;

@@ -20,6 +20,7 @@
 #include "server/node/group_view.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
+#include "server/replication/sync/repl_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -196,7 +197,7 @@ static enum err write_settings(struct node *n, const char *dir)
     struct group_view view;
     char text[256];
 
-    snprintf(text, sizeof text, "sync-replication %s\nsync-min-copies %d\n", commit_gate_is_on(node_commit_gate(n)) ? "yes" : "no",
+    snprintf(text, sizeof text, "sync-replication %s\nsync-min-copies %d\n", repl_sync_is_on(node_replication(n)) ? "yes" : "no",
              (int)config_int(node_config(n), "sync-min-copies"));
     if (node_is_group(n)) {
         group_view_get(n, &view);

@@ -29,6 +29,7 @@
 #include "server/replication/master/full_sync_checkpoint.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_slot_marks.h"
+#include "server/replication/sync/repl_sync_hooks.h"
 #include "server/script/library.h"
 
 enum { CHUNK_BYTES = 512 << 10, TURN_MS = 100, REFUSED_MS = 1000, LINGER_MS = 10 };
@@ -162,6 +163,7 @@ static enum err ship_files(struct job *j, const struct copy_place *told)
     struct buf bytes = {0};
     enum err e;
 
+    TRY(repl_sync_await_snapshot(r, j->replica, j->held->lsn));
     log_event(LOG_NOTICE, "copy_begins address=%s id=%.8s file=%u offset=%llu of_files=%zu", client_address(j->replica->client),
               j->held->id, place.file, (unsigned long long)place.offset, j->held->files);
     repl_repeat_marks(r);

@@ -27,6 +27,7 @@
 #include "server/node/commit_gate.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_slot_marks.h"
+#include "server/replication/sync/repl_sync_hooks.h"
 #include "server/script/library.h"
 
 enum { MARK_BYTES = 40, FILE_CHUNK = 256 << 10, GATHER_MS = 100, COMMIT_WAIT_MS = 5000 };
@@ -261,6 +262,8 @@ static void copy(struct copy *c)
     e = set_view_open(node_set(r->node), &view);
     if (e == OK && c->is_backup)
         e = commit_gate_await_copy(gate, (struct commit_ticket){era, set_view_lsn(view)}, clock_steady_ms() + COMMIT_WAIT_MS);
+    for (size_t i = 0; i < c->count && e == OK; i++)
+        e = repl_sync_await_snapshot(r, c->group[i], set_view_lsn(view));
     if (e == OK)
         e = copy_run(c, view);
     set_view_close(view);

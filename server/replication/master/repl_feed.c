@@ -54,7 +54,7 @@ static void add_message(struct buf *chunk, struct slice name, int64_t value)
 }
 
 /* Fills the chunk from the log. A frame may be far larger than a chunk. */
-static enum err chunk_fill(struct replica *p, struct buf *chunk)
+static enum err chunk_fill(struct replica *p, lsn_t limit, struct buf *chunk)
 {
     const bool is_continued = p->unsent.size > 0;
 
@@ -65,6 +65,8 @@ static enum err chunk_fill(struct replica *p, struct buf *chunk)
             struct frame f;
             size_t skip;
 
+            if (p->sent >= limit)
+                return ERR_NOT_FOUND;
             TRY(wal_reader_next(p->reader, &f));
             skip = (size_t)(p->sent > f.head.start ? p->sent - f.head.start : 0);
             p->unsent = slice_of(f.text.data + skip, f.text.size - skip);
@@ -110,7 +112,7 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
         buf_clear(chunk);
         if (p->unsent.size == 0)
             add_messages_before(r, p, chunk);
-        e = chunk_fill(p, chunk);
+        e = chunk_fill(p, repl_sync_feed_limit(r, p), chunk);
         if (p->sync.term != 0 && p->unsent.size == 0 && (e == OK || e == ERR_NOT_FOUND))
             rest_ms = repl_sync_feed(r, p, chunk);
         if (chunk->size > 0) {

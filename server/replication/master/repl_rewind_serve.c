@@ -23,6 +23,7 @@
 #include "server/replication/state/repl_slot_marks.h"
 #include "server/replication/state/repl_tail_sum.h"
 #include "server/replication/state/rewind_log.h"
+#include "server/replication/sync/repl_sync_hooks.h"
 #include "server/replication/wire/rewind_keys.h"
 #include "server/replication/wire/rewind_message.h"
 #include "server/run/call.h"
@@ -231,6 +232,7 @@ static enum err plan(struct job *j, struct history *h)
     if (store_format_of_values(node_store(r->node)) > j->request->format)
         return err_set(ERR_INVALID, "the replica cannot read this node's format");
     TRY(check_history(j, h));
+    TRY(repl_sync_await_snapshot(r, j->replica, j->lsn));
     return plan_keys(j);
 }
 

@@ -21,6 +21,7 @@
 #include "server/replication/state/repl_copy_state.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_tail_sum.h"
+#include "server/replication/state/repl_users.h"
 #include "server/replication/sync/repl_sync_hooks.h"
 #include "server/replication/wire/rewind_message.h"
 #include "server/run/call.h"
@@ -197,6 +198,8 @@ enum err repl_replconf(struct repl *r, struct call *c)
         return repl_text_ack(c->argv, c->argc, &ack) && c->session->is_replica ? acknowledge(r, c, &ack) : OK;
     if (c->argc == 3 && slice_is(c->argv[1], DIALECT_OPTION))
         return repl_dialect_answer(r, c);
+    if (c->argc == 3 && slice_is(c->argv[1], REPL_USERS_OPTION))
+        return repl_users_answer(c);
     if (c->argc == 5 && slice_is(c->argv[1], "sync"))
         return repl_sync_announced(r, c, replica_of(r, c->session));
     for (size_t i = 1; i + 1 < c->argc; i += 2)

@@ -22,6 +22,7 @@ enum replica_state { REPLICA_WAITS, REPLICA_COPIES, REPLICA_ONLINE };
 struct sync_feed {
     uint64_t term;    /* 0: the connection is asynchronous. Set under list.lock, before PSYNC */
     lsn_t copy_least; /* a full sync must not start from an older snapshot; likewise */
+    uint32_t era;     /* of the commit gate in that term; likewise */
     /* The feed thread's */
     int64_t beat_us;
     lsn_t told_commit;

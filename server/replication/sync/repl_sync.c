@@ -25,6 +25,8 @@ static enum commit_mode mode_of(const struct repl_sync *s)
 {
     if (s->view.state == SYNC_OFF)
         return COMMIT_OFF;
+    if (s->is_replica && s->view.standby) /* it is sent only committed writes, so its reads need not wait for the master */
+        return COMMIT_OFF;
     if (s->is_replica)
         return s->stream_term != 0 ? COMMIT_REPLICA : COMMIT_REPLICA_DOWN;
     return s->view.leading ? COMMIT_MASTER : COMMIT_NO_TERM;
@@ -69,6 +71,8 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view)
     /* Held replies survive the end of a term only if this master itself has turned the mode off, and not its successor. */
     if (new_term && !view->turned_off && commit_gate_mode(s->gate) == COMMIT_MASTER)
         commit_gate_set_mode(s->gate, COMMIT_NO_TERM);
+    if (view->standby && !s->view.standby) /* what is held now may never be committed */
+        commit_gate_end_term(s->gate);
     if (new_term) {
         sync_peers_begin_term(&s->peers, wal_tail(r->wal));
         s->stalled = false;
@@ -110,9 +114,14 @@ bool repl_sync_awaits_membership(struct repl *r)
     bool awaits;
 
     pthread_mutex_lock(&s->lock);
-    awaits = s->view.state != SYNC_OFF && !s->view.member && s->view.record.member_count < SYNC_MEMBERS_MAX;
+    awaits = s->view.state != SYNC_OFF && !s->view.member && !s->view.standby && s->view.record.member_count < SYNC_MEMBERS_MAX;
     pthread_mutex_unlock(&s->lock);
     return awaits;
+}
+
+bool repl_sync_is_on(const struct repl *r)
+{
+    return r != NULL && atomic_load(&r->synchronous);
 }
 
 uint64_t repl_sync_known_term(struct repl *r)

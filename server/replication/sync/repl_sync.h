@@ -37,6 +37,9 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view);
 /* False on a synchronous master whose log has an uncommitted end. A planned failover waits for that, so that no reply is lost. */
 bool repl_sync_is_settled(struct repl *r);
 
+/* Whether this node's shard is synchronous. The commit gate cannot tell, because it is off on a standby node. r may be NULL. */
+bool repl_sync_is_on(const struct repl *r);
+
 /* The newest term that this node knows of. */
 uint64_t repl_sync_known_term(struct repl *r);
 

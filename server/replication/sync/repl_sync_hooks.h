@@ -37,6 +37,12 @@ void repl_sync_acknowledged(struct repl *r, const struct replica *p, const struc
 void repl_sync_disconnected(struct repl *r, uint64_t link);
 bool repl_sync_may_take_over(struct repl *r, const struct replica *p); /* the target of FAILOVER */
 
+/* The replica must not be sent a frame that begins at or after this position. */
+lsn_t repl_sync_feed_limit(struct repl *r, const struct replica *p);
+
+/* Waits until the replica may be sent a full sync or a rewind to this position. The only error is ERR_CLOSED. */
+enum err repl_sync_await_snapshot(struct repl *r, const struct replica *p, lsn_t position) WARN_UNUSED;
+
 /* The feed thread, between two frames: appends what the replica should hear now. Returns the milliseconds until it should look again. */
 int repl_sync_feed(struct repl *r, struct replica *p, struct buf *chunk);
 

@@ -11,6 +11,7 @@
  */
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/num.h"
 #include "base/words.h"
@@ -23,6 +24,7 @@
 #include "server/run/session.h"
 
 enum { COMMIT_LOOK_MS = 1 }; /* a commit position travels with the next data, or alone after this time */
+enum { SNAPSHOT_COMMIT_MS = 10000 };
 
 /* ---- The commit gate ---- */
 
@@ -108,8 +110,9 @@ static bool admit(struct repl *r, struct replica *p, const struct sync_member *m
     pthread_mutex_lock(&r->list.lock);
     pthread_mutex_lock(&s->lock);
     p->sync = (struct sync_feed){.term = s->view.state != SYNC_OFF ? term_to_serve(s) : 0, .told_version = s->record_version};
+    p->sync.era = commit_gate_era(s->gate);
     admitted = s->view.state == SYNC_OFF || p->sync.term != 0;
-    if (p->sync.term != 0 && !s->is_replica)
+    if (p->sync.term != 0 && !s->is_replica && (!p->standby || sync_record_has(&s->view.record, member)))
         p->sync.copy_least = sync_peers_connect(&s->peers, member, client_id(p->client), commit_gate_now_us());
     buf_append_str(answer, p->sync.term != 0 ? "SYNC" : "ASYNC");
     if (s->view.record.term != 0) {
@@ -212,6 +215,22 @@ bool repl_sync_may_take_over(struct repl *r, const struct replica *p)
     return may;
 }
 
+/* ---- Standby nodes get only what is committed (sync-replication.md, rule 22) ---- */
+
+lsn_t repl_sync_feed_limit(struct repl *r, const struct replica *p)
+{
+    return p->standby && p->sync.term != 0 ? commit_gate_position(r->sync->gate) : UINT64_MAX;
+}
+
+enum err repl_sync_await_snapshot(struct repl *r, const struct replica *p, lsn_t position)
+{
+    if (position <= repl_sync_feed_limit(r, p))
+        return OK;
+    if (commit_gate_await_copy(r->sync->gate, (struct commit_ticket){p->sync.era, position}, clock_steady_ms() + SNAPSHOT_COMMIT_MS) != OK)
+        return err_set(ERR_CLOSED, "the in-sync set has not committed the snapshot for this standby node");
+    return OK;
+}
+
 /* ---- Beats ---- */
 
 /* Under `lock`. */
@@ -231,7 +250,7 @@ int repl_sync_feed(struct repl *r, struct replica *p, struct buf *chunk)
     struct sync_feed *f = &p->sync;
     int64_t now_us = commit_gate_now_us(), lease_ms = atomic_load(&s->lease_ms), timeout_ms = atomic_load(&s->timeout_ms);
     int64_t period_ms = 1 + (lease_ms < timeout_ms ? lease_ms : timeout_ms) / 5;
-    bool current, stalled, beats;
+    bool current, stalled, beats, awaits_commit;
     lsn_t commit;
 
     period_ms = period_ms < SYNC_BEAT_MS ? period_ms : SYNC_BEAT_MS;
@@ -256,5 +275,6 @@ int repl_sync_feed(struct repl *r, struct replica *p, struct buf *chunk)
         words_add_number(chunk, f->beat_us);
         f->told_commit = commit;
     }
-    return commit < p->sent && !stalled ? COMMIT_LOOK_MS : (int)(period_ms - (now_us - f->beat_us) / 1000);
+    awaits_commit = p->standby ? p->sent < wal_written(r->wal) : commit < p->sent;
+    return awaits_commit && !stalled ? COMMIT_LOOK_MS : (int)(period_ms - (now_us - f->beat_us) / 1000);
 }

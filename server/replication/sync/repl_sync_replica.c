@@ -17,6 +17,7 @@
 #include "cluster/cluster.h"
 #include "engine/store/damage.h"
 #include "server/node/commit_gate.h"
+#include "server/replication/state/repl_users.h"
 #include "server/replication/sync/repl_sync_priv.h"
 #include "server/replication/wire/repl_wire.h"
 
@@ -126,7 +127,7 @@ enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history 
     commit_gate_end_term(s->gate); /* PSYNC may cut or replace the log */
     s->link = (struct sync_link){.term = record.term};
     memcpy(s->link.master, record.members[0].node, sizeof s->link.master);
-    return OK;
+    return after.standby ? repl_users_ask(w) : OK;
 }
 
 /* ---- The stream ---- */
@@ -227,7 +228,7 @@ static bool grant(struct repl_sync *s, bool has_worked, struct sync_grant *out)
     bool unfit = atomic_load(&s->repl->settings.no_failover) || store_data_is_damaged(node_store(s->repl->node)), is_current;
 
     pthread_mutex_lock(&s->lock);
-    *out = (struct sync_grant){.beat = s->link.beat, .lease_ms = unfit ? 0 : atomic_load(&s->lease_ms)};
+    *out = (struct sync_grant){.beat = s->link.beat, .lease_ms = unfit || s->view.standby ? 0 : atomic_load(&s->lease_ms)};
     if (has_worked && s->link.beat != 0)
         out->beat += (commit_gate_now_us() - s->link.beat_read_us) / 10 * 9;
     is_current = s->view.promise <= s->link.term;
