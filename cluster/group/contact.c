@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
+#include "cluster/region/region_state.h"
 
 enum {
     ASK_PART = 4, /* of the node timeout: the time between two PINGs */
@@ -72,6 +73,22 @@ bool contact_is_listed(const struct cluster *c, const struct node *n)
     return k != NULL && k->listed;
 }
 
+bool contact_is_standby(const struct cluster *c, const struct contact *k)
+{
+    const struct node *n = contact_node(c, k);
+
+    if (n != NULL && n->region[0] != '\0')
+        return node_is_standby(n);
+    return c->generation != 0 && !group_address_is_in(&k->address, region_active(c));
+}
+
+bool contact_has_wrong_region(const struct cluster *c, const struct contact *k)
+{
+    if (k->address.region[0] != '\0')
+        return strcmp(k->address.region, k->region) != 0;
+    return k->region[0] != '\0' && c->myself->region[0] != '\0' && strcmp(k->region, c->myself->region) != 0;
+}
+
 static uint64_t digest_of_id(const char *id)
 {
     return hash_sum(slice_str(id)) | 1;
@@ -79,7 +96,7 @@ static uint64_t digest_of_id(const char *id)
 
 bool contact_is_listed_by(const struct hello *h, const struct node *n)
 {
-    for (unsigned i = 0; i < GROUP_NODES_MAX; i++)
+    for (unsigned i = 0; i < GROUP_LIST_MAX; i++)
         if (h->listed[i] == digest_of_id(n->id))
             return true;
     return false;
@@ -94,8 +111,9 @@ void contact_describe(const struct cluster *c, struct hello *h)
     for (unsigned i = 0; i < c->config.group.node_count; i++) {
         const struct contact *k = &c->group->contacts[i];
         const struct node *n = contact_node(c, k);
+        bool is_welcome = k->state == CONTACT_ANSWERS && !contact_has_wrong_region(c, k);
 
-        h->listed[i] = n != NULL ? digest_of_id(n->id) : k->state == CONTACT_ANSWERS ? digest_of_id(k->id) : 0;
+        h->listed[i] = n != NULL ? digest_of_id(n->id) : is_welcome ? digest_of_id(k->id) : 0;
     }
 }
 
@@ -180,6 +198,7 @@ static void on_answer(struct cluster *c, struct contact *k, struct slice bytes)
     if (extensions.hello.size > 0 && !hello_read(extensions.hello, &h))
         return;
     k->waiting_since = 0;
+    memcpy(k->region, header.region, sizeof k->region);
     if (extensions.hello.size == 0) {
         k->state = CONTACT_NO_GROUP;
     } else if (k->state != CONTACT_ANSWERS || h.version > k->hello.version) {

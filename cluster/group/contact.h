@@ -31,6 +31,12 @@ bool contact_leads_to(const struct cluster *c, const struct contact *k, const st
 
 /* Whether n is in this node's list, and whether it is in that of the hello's sender. */
 bool contact_is_listed(const struct cluster *c, const struct node *n);
+
+/* Whether the list, or the node at this address, puts it outside the active region. */
+bool contact_is_standby(const struct cluster *c, const struct contact *k);
+
+/* Whether the node that answers is in another region than the list says. A list without regions is for a single region. */
+bool contact_has_wrong_region(const struct cluster *c, const struct contact *k);
 bool contact_is_listed_by(const struct hello *h, const struct node *n);
 
 /* Fills in `listed` and `address` of this node's hello. */

@@ -54,7 +54,9 @@ struct obstacle founding_mismatch(const struct cluster *c, const struct contact 
     for (const struct contact *earlier = c->group->contacts; earlier < k; earlier++)
         if (answers(earlier) && strcmp(earlier->id, k->id) == 0)
             return obstacle(OBSTACLE_SAME_NODE, earlier, k);
-    return obstacle(k->hello.list != c->group->list ? OBSTACLE_LIST : OBSTACLE_NONE, k, NULL);
+    if (k->hello.list != c->group->list)
+        return obstacle(OBSTACLE_LIST, k, NULL);
+    return obstacle(contact_has_wrong_region(c, k) ? OBSTACLE_REGION : OBSTACLE_NONE, k, NULL);
 }
 
 static void enter(struct cluster *c, const struct sync_record *record)
@@ -103,6 +105,10 @@ static struct obstacle obstacle_to_joining(const struct cluster *c, const struct
         return obstacle(OBSTACLE_UNLISTED, NULL, NULL);
     if (c->group->has_data)
         return obstacle(OBSTACLE_HAS_DATA, own_contact(c), NULL);
+    if (contact_has_wrong_region(c, own_contact(c)))
+        return obstacle(OBSTACLE_REGION, own_contact(c), NULL);
+    if (!invited && contact_has_wrong_region(c, source))
+        return obstacle(OBSTACLE_REGION, source, NULL);
     return obstacle(invited ? OBSTACLE_NONE : OBSTACLE_NOT_INVITED, source, NULL);
 }
 
@@ -193,6 +199,8 @@ static void found(struct cluster *c)
     record.mark = SYNC_ON;
     for (const struct contact *k = c->group->contacts; k < listed_end(c); k++) {
         if (!answers(k) || !sync_member_set(&member, slice_str(k->id), k->hello.copy))
+            continue;
+        if (!group_address_is_in(&k->address, c->myself->region)) /* the founder's region becomes the active one */
             continue;
         sync_record_add_witness(&record, k->id);
         if (all_are_empty && !k->address.witness)

@@ -14,6 +14,7 @@ enum obstacle_kind {
     OBSTACLE_SAME_NODE, /* at two addresses */
     OBSTACLE_NAME,
     OBSTACLE_DATABASES,
+    OBSTACLE_REGION,
     OBSTACLE_LIST,
     OBSTACLE_UNLISTED, /* this node has not found itself */
     OBSTACLE_NO_BOOTSTRAP,

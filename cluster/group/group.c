@@ -14,6 +14,8 @@ static void describe_node(const struct cluster *c, const struct node *n, struct 
     const struct hello *h = contact_hello_of(c, n);
 
     out->id = n->id;
+    if (n->region[0] != '\0')
+        out->region = n->region;
     out->port = n->port;
     out->tls_port = n->tls_port;
     out->health = node_sickness(n);
@@ -48,7 +50,8 @@ void group_report(const struct cluster *c, struct group_report *out)
         .term = record != NULL ? record->term : 0,
         .myself = GROUP_NOBODY,
         .master = of_master != NULL ? (int)(of_master - g->contacts) : GROUP_NOBODY,
-        .quorum = (record != NULL ? record->witness_count : c->config.group.node_count) / 2 + 1,
+        .quorum = (record != NULL ? record->witness_count : group_config_size(&c->config.group, c->myself->region).nodes) / 2 + 1,
+        .standby = node_is_standby(c->myself),
         .has_majority = record != NULL && quorum_is_present(c, record),
         .failing_over = switchover_is_running(c),
         .waiting_for = g->waiting_for,
@@ -61,6 +64,8 @@ void group_report(const struct cluster *c, struct group_report *out)
         out->nodes[i] = (struct group_report_node){
             .address = &k->address,
             .id = k->id,
+            .region = k->address.region,
+            .standby = contact_is_standby(c, k),
             .server = k->id[0] != '\0' ? &k->hello.server : NULL,
             .listed = k->listed,
             .witness = k->address.witness,

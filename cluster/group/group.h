@@ -14,7 +14,7 @@
 #include "cluster/model/step.h"
 
 enum {
-    GROUP_PEERS_MAX = 16, /* the listed nodes, and those that only the record names while the list is being changed */
+    GROUP_PEERS_MAX = 24, /* the listed nodes, and those that only the record names while the list is being changed */
     GROUP_TEXT_SIZE = 768,
     GROUP_NOBODY = -1,
 };
@@ -29,11 +29,13 @@ enum group_kind {
 struct group_report_node {
     const struct group_address *address;
     const char *id;                    /* "" if it is not known */
+    const char *region;                /* "" if it has none, or it is not known */
     const struct group_server *server; /* NULL if it has not answered since this node's start */
     uint16_t port, tls_port;           /* 0: closed or not known */
     bool listed;                       /* in this node's group-nodes */
     bool joined;                       /* it belongs to this node's group */
     bool witness;                      /* it holds no data */
+    bool standby;                      /* it is outside the active region */
     bool connected;                    /* it has answered on the present link */
     bool reachable;                    /* it has joined and is not suspected */
     bool member;                       /* of the in-sync set */
@@ -51,6 +53,7 @@ struct group_report {
     int myself;    /* an index of `nodes`, or GROUP_NOBODY */
     int master;    /* likewise; it may have failed, so see its `serves` */
     unsigned quorum;
+    bool standby;            /* this node is outside the active region */
     bool has_majority;       /* so many witnesses are reachable, this node included */
     bool failing_over;       /* a planned failover is under way on this master */
     const char *waiting_for; /* a sentence about the most urgent thing that is missing or wrong, as of the last tick; "" if all is well */

@@ -28,6 +28,7 @@ struct contact {
     char id[CLUSTER_ID_SIZE + 1]; /* of the sender of `hello`; "": there has been none */
     uint16_t port, second_port;   /* from the header of that message */
     struct hello hello;
+    char region[CLUSTER_REGION_SIZE]; /* from that header too */
 };
 
 /* A FAILOVER command on this master. See switchover.c. */

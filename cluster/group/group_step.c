@@ -20,6 +20,7 @@
 #include "cluster/group/switchover.h"
 #include "cluster/group/waiting.h"
 #include "cluster/sync/roster.h"
+#include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
 
@@ -84,7 +85,7 @@ static const char *refusal(struct cluster *c, const struct cluster_event *event)
         return "ERR This instance has cluster support disabled";
     if (event->type == CLUSTER_EVENT_SYNC && event->sync->type == SYNC_EVENT_TURN_OFF)
         return "ERR a replica group is always synchronous";
-    if (event->type == CLUSTER_EVENT_SYNC && event->sync->type == SYNC_EVENT_RESET)
+    if (event->type == CLUSTER_EVENT_SYNC && event->sync->type == SYNC_EVENT_RESET && !node_is_standby(c->myself))
         return switchover_refuses_reset(c);
     if (event->type == CLUSTER_EVENT_SYNC && c->group->kind == GROUP_KIND_NEW)
         return "NOTERM this node has not joined its group";
@@ -102,8 +103,11 @@ bool group_takes_event(struct cluster *c, const struct cluster_event *event)
     return true;
 }
 
+/* Hellos cross generations (rule 19). A standby node waits for the activation, without which it must not lead or stand. */
 static void learn_record(struct cluster *c, const struct hello *h)
 {
+    if (node_is_standby(c->myself) && sync_region_is_ahead(c, &h->record))
+        return;
     if (group_includes(c, h) && !diagnosis_skips_record(c, &h->record))
         witness_learn(c, c->sync->own, 0, &h->record);
 }
@@ -147,9 +151,9 @@ static void read_list(struct cluster *c)
     struct buf text = {0};
     uint64_t digest;
 
-    check(config->node_count <= GROUP_NODES_MAX);
+    check(config->node_count <= GROUP_LIST_MAX);
     for (const struct group_address *a = config->nodes; a < config->nodes + config->node_count; a++)
-        buf_append_format(&text, "%s %u %u %d\n", a->host, a->port, a->bus_port, a->witness);
+        buf_append_format(&text, "%s %u %u %d%s\n", a->host, a->port, a->bus_port, a->witness, a->region);
     digest = hash_sum(buf_slice(&text));
     buf_free(&text);
     if (digest != c->group->list)
@@ -194,7 +198,8 @@ static unsigned own_flags(const struct cluster *c)
     bool serves = node_is_master(c->myself) ? roster_is_leading(c) && c->ok : c->repl_link_up;
 
     return (c->group->kind == GROUP_KIND_NEW && c->group->has_data ? HELLO_HAS_DATA : 0) |
-           (c->config.group.bootstrap ? HELLO_BOOTSTRAP : 0) | (serves ? HELLO_SERVES : 0);
+           (c->config.group.bootstrap ? HELLO_BOOTSTRAP : 0) | (serves ? HELLO_SERVES : 0) |
+           (c->config.group.node_count > GROUP_NODES_MAX ? HELLO_LONG_LIST : 0);
 }
 
 /* Returns whether it has changed. */

@@ -9,6 +9,8 @@
  *      32    8 consent                    176    2 listed port
  *      40   56 digests of 7 node ids      178    2 bus port
  *      96    2 flags                      180      three texts: host, group name, record
+ *
+ * With HELLO_LONG_LIST, the digests of 7 more node ids follow.
  */
 #include "cluster/group/hello.h"
 
@@ -52,6 +54,8 @@ void hello_write(const struct hello *h, struct buf *out)
         sync_record_print(&h->record, &record);
     put_text(out, buf_slice(&record));
     buf_free(&record);
+    for (unsigned i = GROUP_NODES_MAX; i < GROUP_LIST_MAX && (h->flags & HELLO_LONG_LIST) != 0; i++)
+        put(out, h->listed[i], 8);
 }
 
 /* After a failure, everything reads as empty. */
@@ -126,6 +130,8 @@ bool hello_read(struct slice bytes, struct hello *out)
     get_text(&r, h.address.host, sizeof h.address.host);
     get_text(&r, h.name, sizeof h.name);
     record = take(&r, get16(&r));
+    for (unsigned i = GROUP_NODES_MAX; i < GROUP_LIST_MAX && (h.flags & HELLO_LONG_LIST) != 0; i++)
+        h.listed[i] = get(&r, 8);
     if (r.failed || kind > GROUP_KIND_WITNESS || (h.address.host[0] != '\0' && !group_host_valid(h.address.host)))
         return false;
     if (kind == GROUP_KIND_NEW ? record.size > 0 : !sync_record_parse(record, &h.record) || h.record.mark != SYNC_ON)

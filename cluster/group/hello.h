@@ -12,6 +12,7 @@ enum hello_flag {
     HELLO_HAS_DATA = 1 << 0,  /* the node has not joined, and has data of its own */
     HELLO_BOOTSTRAP = 1 << 1, /* group-bootstrap */
     HELLO_SERVES = 1 << 2,    /* a master leads, or a replica's link is up */
+    HELLO_LONG_LIST = 1 << 3, /* the list has more than GROUP_NODES_MAX nodes */
 };
 
 struct hello {
@@ -20,11 +21,11 @@ struct hello {
     uint64_t copy;                    /* the node's copy id */
     uint64_t list;                    /* a digest of group-nodes and group-witnesses */
     uint64_t consent;                 /* a digest of the nodes with which it would found a group; 0: it would not */
-    uint64_t listed[GROUP_NODES_MAX]; /* a digest of the node id at each listed address; 0: not known */
+    uint64_t listed[GROUP_LIST_MAX];  /* a digest of the node id at each listed address; 0: not known */
     unsigned flags;
     enum group_kind kind;
     struct group_server server;
-    struct group_address address; /* where the node has found itself; the host is "" if it has not. `witness` is not sent */
+    struct group_address address; /* where the node has found itself; the host is "" if it has not. Only host and ports are sent */
     char name[GROUP_NAME_SIZE];
     struct sync_record record; /* its shard id is the group's id. The term is 0 if and only if the kind is GROUP_KIND_NEW */
 };

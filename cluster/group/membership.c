@@ -171,12 +171,18 @@ bool membership_has_ended(const struct cluster *c, const struct node *n)
     return !contact_is_listed(c, n) && !sync_record_has_witness(group_record(c), n->id);
 }
 
+/* The list counts too, because a new node is known before its region is. */
+static bool should_witness(const struct cluster *c, const struct node *n)
+{
+    return contact_is_listed(c, n) && !node_is_standby(n) && group_address_is_in(&contact_of(c, n)->address, c->myself->region);
+}
+
 static bool add_witness(struct cluster *c, struct sync_record *record)
 {
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (sync_record_has_witness(record, n->id) || !contact_is_listed(c, n) || !round_reaches(c, n))
+        if (sync_record_has_witness(record, n->id) || !should_witness(c, n) || !round_reaches(c, n))
             continue;
         if (!sync_record_add_witness(record, n->id))
             return false;
@@ -189,11 +195,13 @@ static bool add_witness(struct cluster *c, struct sync_record *record)
 /* A witness goes only when its replacement is in, or the list is shorter. So a list with wrong addresses removes nobody. */
 static bool remove_witness(struct cluster *c, struct sync_record *record, bool reachable)
 {
-    for (size_t i = 1; i < c->node_count && record->witness_count > c->config.group.node_count; i++) {
+    const unsigned listed = group_config_size(&c->config.group, c->myself->region).nodes;
+
+    for (size_t i = 1; i < c->node_count && record->witness_count > listed; i++) {
         const struct node *n = c->nodes[i];
         struct sync_record next;
 
-        if (!sync_record_has_witness(record, n->id) || contact_is_listed(c, n) || round_reaches(c, n) != reachable)
+        if (!sync_record_has_witness(record, n->id) || should_witness(c, n) || round_reaches(c, n) != reachable)
             continue;
         next = *record;
         sync_record_remove_witness(&next, n->id);

@@ -83,6 +83,8 @@ const char *switchover_command(struct cluster *c, const struct group_failover *c
         return "ERR FAILOVER must be sent to the master of the group, while it holds its term.";
     if (command->host != NULL && (target == NULL || target->master != c->myself))
         return "ERR FAILOVER target HOST and PORT is not a replica.";
+    if (target != NULL && node_is_standby(target))
+        return "ERR FAILOVER target is in the standby region. To exchange the regions, run cairn-cluster switchover.";
     why = ask(c, target);
     if (why != NULL)
         return action_text(c, "ERR FAILOVER is not possible: %s.", why);

@@ -11,11 +11,18 @@
 #include "cluster/group/founding.h"
 #include "cluster/group/membership.h"
 #include "cluster/model/action.h"
+#include "cluster/region/region_state.h"
 
 enum { LOG_AFTER_MS = 2000 };
 
 /* The text lives until the end of the caller's block. */
 #define NAME(address) group_address_text(address, (char[GROUP_ADDRESS_TEXT_SIZE]){0})
+
+/* The active region does not wait for the standby. */
+static bool is_awaited(const struct cluster *c, const struct contact *k)
+{
+    return node_is_standby(c->myself) || !contact_is_standby(c, k);
+}
 
 static void name_silent(const struct cluster *c, struct buf *out)
 {
@@ -24,7 +31,7 @@ static void name_silent(const struct cluster *c, struct buf *out)
     for (unsigned i = 0; i < c->group->contact_count; i++) {
         const struct contact *k = &c->group->contacts[i];
 
-        if (k->state != CONTACT_SILENT)
+        if (k->state != CONTACT_SILENT || !is_awaited(c, k))
             continue;
         buf_append_format(out, "%s%s%s", count == 0 && out->size > 0 ? " " : "", count == 0 ? "No answer from " : ", ", NAME(&k->address));
         if (k->address.bus_port != 0)
@@ -70,6 +77,12 @@ static void explain(const struct cluster *c, struct obstacle o, struct buf *out)
     case OBSTACLE_DATABASES:
         buf_append_format(out, "%s has databases %u, but this node has %u.", at, k->hello.server.databases,
                           c->config.group.server.databases);
+        break;
+    case OBSTACLE_REGION:
+        if (k->address.region[0] != '\0')
+            buf_append_format(out, "%s has region '%s', but group-nodes puts it in '%s'.", at, k->region, k->address.region);
+        else
+            buf_append_format(out, "%s is in another region, so each entry of group-nodes must be REGION/HOST:PORT.", at);
         break;
     case OBSTACLE_LIST:
         buf_append_format(out, "%s differs from this node in group-nodes or group-witnesses.", at);
@@ -123,8 +136,8 @@ static void explain_minority(const struct cluster *c, const struct group_report 
     const struct sync_record *record = group_record(c);
     unsigned possible = 0;
 
-    for (unsigned i = 0; i < c->group->contact_count; i++)
-        possible += c->group->contacts[i].state == CONTACT_SILENT || sync_record_has_witness(record, c->group->contacts[i].id);
+    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count; k++)
+        possible += (k->state == CONTACT_SILENT && !contact_is_standby(c, k)) || sync_record_has_witness(record, k->id);
     buf_append_format(out, "The group needs a majority of %u of its %u nodes.", r->quorum, record->witness_count);
     name_silent(c, out);
     if (possible >= r->quorum)
@@ -136,7 +149,11 @@ static void explain_minority(const struct cluster *c, const struct group_report 
 
 static void explain_outage(const struct cluster *c, const struct group_report *r, struct buf *out)
 {
-    if (!r->has_majority) {
+    if (!r->has_majority && r->standby) {
+        buf_append_format(out,
+                          "This standby node reaches no majority of the active region %s. If that region is gone, run cairn-cluster promote.",
+                          region_active(c));
+    } else if (!r->has_majority) {
         explain_minority(c, r, out);
     } else if (r->master == GROUP_NOBODY || !r->nodes[r->master].serves) {
         if (name_members(r, true, "No master serves. The next one will be ", out) == 0 &&
@@ -144,7 +161,7 @@ static void explain_outage(const struct cluster *c, const struct group_report *r
             buf_append_str(out,
                            "No known node has all acknowledged writes. If they are lost for good, send SYNCSET RESET to the node with "
                            "the newest data.");
-    } else if ((int)group_record(c)->member_count < c->config.sync_min_copies) {
+    } else if (!r->standby && (int)group_record(c)->member_count < c->config.sync_min_copies) {
         buf_append_format(out, "sync-min-copies is %d, but the in-sync set has only %u so far.", c->config.sync_min_copies,
                           group_record(c)->member_count);
     }
@@ -170,11 +187,11 @@ static void explain_node(const struct cluster *c, const struct group_report_node
 {
     if (!n->listed)
         buf_append_format(out, "%s is in the group, but not in this node's group-nodes.", NAME(n->address));
-    else if (!n->joined || !sync_record_has_witness(group_record(c), n->id))
+    else if (!n->joined || !(n->standby || sync_record_has_witness(group_record(c), n->id)))
         buf_append_format(out, "%s has not been added to the group yet.", NAME(n->address));
     else if (!n->reachable)
         buf_append_format(out, "%s is not reachable.", NAME(n->address));
-    else if (!n->witness && !n->serves && !node_is(node_find(c, n->id), NODE_NOFAILOVER))
+    else if (!n->witness && !n->standby && !n->serves && !node_is(node_find(c, n->id), NODE_NOFAILOVER))
         buf_append_format(out, "%s is not in sync with the master yet. If this lasts, see master_link_last_error in its INFO.",
                           NAME(n->address));
 }
@@ -199,8 +216,11 @@ static void explain_group(const struct cluster *c, struct buf *out)
     if (out->size == 0)
         name_silent(c, out);
     for (unsigned i = 0; i < r.node_count && out->size == 0; i++)
-        explain_node(c, &r.nodes[i], out);
-    if (out->size == 0 && group_record(c)->witness_count > c->config.group.node_count)
+        if (is_awaited(c, &c->group->contacts[i]))
+            explain_node(c, &r.nodes[i], out);
+    if (out->size == 0 && r.standby && r.kind == GROUP_KIND_DATA && !c->repl_link_up)
+        buf_append_str(out, "This standby node does not follow the master yet. If this lasts, see master_link_last_error in its INFO.");
+    if (out->size == 0 && !r.standby && group_record(c)->witness_count > group_config_size(&c->config.group, c->myself->region).nodes)
         buf_append_str(out, "The master has not removed a former node from the group yet.");
 }
 

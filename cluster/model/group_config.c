@@ -12,6 +12,8 @@
 
 enum { QUOTED_MAX = 100 };
 
+_Static_assert((int)GROUP_REGION_SIZE == (int)CLUSTER_REGION_SIZE, "the list can name every region");
+
 /* The table of nodes keeps a short host as the node's address, and a long one as its host name. */
 bool group_host_valid(const char *host)
 {
@@ -22,6 +24,38 @@ const char *group_address_text(const struct group_address *address, char out[GRO
 {
     snprintf(out, GROUP_ADDRESS_TEXT_SIZE, strchr(address->host, ':') != NULL ? "[%s]:%u" : "%s:%u", address->host, address->port);
     return out;
+}
+
+bool group_address_is_in(const struct group_address *address, const char *region)
+{
+    return address->region[0] == '\0' || strcmp(address->region, region) == 0;
+}
+
+struct group_size group_config_size(const struct group_config *config, const char *region)
+{
+    struct group_size size = {0};
+
+    for (const struct group_address *a = config->nodes; a < config->nodes + config->node_count; a++) {
+        size.nodes += group_address_is_in(a, region);
+        size.data_nodes += group_address_is_in(a, region) && !a->witness;
+    }
+    return size;
+}
+
+/* Removes the region and its slash from the word, if it has them. `out` is all zero. */
+static bool cut_region(struct slice *word, char out[GROUP_REGION_SIZE])
+{
+    const uint8_t *slash = memchr(word->data, '/', word->size);
+    size_t size;
+
+    if (slash == NULL)
+        return true;
+    size = (size_t)(slash - word->data);
+    if (size == 0 || size >= GROUP_REGION_SIZE)
+        return false;
+    memcpy(out, word->data, size);
+    *word = slice_of(slash + 1, word->size - size - 1);
+    return codec_region_valid(out);
 }
 
 /* Removes the last separator and the port after it from the word. */
@@ -44,6 +78,8 @@ static const char *parse_address(struct slice word, struct group_address *out)
     bool bracketed;
 
     *out = (struct group_address){0};
+    if (!cut_region(&word, out->region))
+        return "has no valid region name before its slash";
     if ((memchr(word.data, '@', word.size) != NULL && !cut_port(&word, '@', &out->bus_port)) || !cut_port(&word, ':', &out->port))
         return "is not HOST:PORT or HOST:PORT@BUS-PORT with ports from 1 to 65535";
     bracketed = word.size >= 2 && word.data[0] == '[' && word.data[word.size - 1] == ']';
@@ -83,6 +119,22 @@ static struct group_address *find(struct group_config *config, const struct grou
     return NULL;
 }
 
+/* Returns NULL, or why the address cannot be added to the list. */
+static const char *conflict(struct group_config *config, const struct group_address *address)
+{
+    const char *first = config->nodes[0].region;
+
+    if (find(config, address) != NULL)
+        return "is listed twice";
+    if (config->node_count == 0 || strcmp(address->region, first) == 0)
+        return NULL;
+    if (first[0] == '\0' || address->region[0] == '\0')
+        return "does not match the first entry: either all entries begin with REGION/, or none does";
+    if (group_config_size(config, first).nodes + group_config_size(config, address->region).nodes < config->node_count)
+        return "names a third region, but a group can have only two";
+    return NULL;
+}
+
 static enum err parse_nodes(const char *text, struct group_config *config)
 {
     unsigned count = 0;
@@ -93,19 +145,24 @@ static enum err parse_nodes(const char *text, struct group_config *config)
         struct group_address address;
         const char *why = parse_address(word, &address);
 
-        if (why != NULL || find(config, &address) != NULL)
-            return refuse("group-nodes", word, why != NULL ? why : "is listed twice");
-        if (++count <= GROUP_NODES_MAX)
+        if (why != NULL || (why = conflict(config, &address)) != NULL)
+            return refuse("group-nodes", word, why);
+        if (++count <= GROUP_LIST_MAX)
             config->nodes[config->node_count++] = address;
     }
-    if (count < GROUP_NODES_MIN || count > GROUP_NODES_MAX)
+    if (count < GROUP_NODES_MIN || (count > GROUP_NODES_MAX && config->nodes[0].region[0] == '\0'))
         return err_set(ERR_INVALID, "group-nodes must list %d to %d nodes, but it lists %u", GROUP_NODES_MIN, GROUP_NODES_MAX, count);
+    for (unsigned i = 0; i < config->node_count; i++) {
+        unsigned size = group_config_size(config, config->nodes[i].region).nodes;
+
+        if (size < GROUP_NODES_MIN || size > GROUP_NODES_MAX || count > GROUP_LIST_MAX)
+            return err_set(ERR_INVALID, "group-nodes must list %d to %d nodes in each region", GROUP_NODES_MIN, GROUP_NODES_MAX);
+    }
     return OK;
 }
 
 static enum err parse_witnesses(const char *text, struct group_config *config)
 {
-    unsigned data_nodes = config->node_count;
     struct slice word;
 
     while (next_word(&text, &word)) {
@@ -117,11 +174,14 @@ static enum err parse_witnesses(const char *text, struct group_config *config)
         listed = find(config, &address);
         if (listed == NULL || listed->witness)
             return refuse("group-witnesses", word, listed == NULL ? "is not in group-nodes" : "is listed twice");
+        if (!group_address_is_in(&address, listed->region))
+            return refuse("group-witnesses", word, "does not have that region in group-nodes");
         listed->witness = true;
-        data_nodes--;
     }
-    if (data_nodes < GROUP_DATA_NODES_MIN)
-        return err_set(ERR_INVALID, "group-witnesses must leave at least %d nodes that hold data", GROUP_DATA_NODES_MIN);
+    for (const struct group_address *a = config->nodes; a < config->nodes + config->node_count; a++)
+        if (group_config_size(config, a->region).data_nodes < GROUP_DATA_NODES_MIN)
+            return err_set(ERR_INVALID, "group-witnesses must leave at least %d nodes that hold data%s%s", GROUP_DATA_NODES_MIN,
+                           a->region[0] != '\0' ? " in region " : "", a->region);
     return OK;
 }
 

@@ -11,21 +11,25 @@
 
 /* The sizes of texts include the terminator. */
 enum {
-    GROUP_NODES_MIN = 3,
+    GROUP_NODES_MIN = 3, /* this and the next two apply to each region */
     GROUP_NODES_MAX = 7,
     GROUP_DATA_NODES_MIN = 2,
+    GROUP_LIST_MAX = 2 * GROUP_NODES_MAX,
+    GROUP_REGION_SIZE = 27,
     GROUP_NAME_SIZE = 65,
     GROUP_HOST_SIZE = 256,
     GROUP_ADDRESS_TEXT_SIZE = GROUP_HOST_SIZE + sizeof "[]:65535",
     GROUP_SETTINGS = 32,
 };
 
-/* One word of group-nodes: HOST:PORT or HOST:PORT@BUS-PORT. */
+/* One word of group-nodes: [REGION/]HOST:PORT[@BUS-PORT]. */
 struct group_address {
     char host[GROUP_HOST_SIZE]; /* a name or an IP address, without brackets */
     uint16_t port;              /* the TLS port if tls-cluster is on, and otherwise the plain one */
     uint16_t bus_port;          /* 0: this node's cluster-port if that is set, and otherwise port + 10000 */
     bool witness;               /* it is in group-witnesses */
+
+    char region[GROUP_REGION_SIZE]; /* "" if the list names no regions */
 };
 
 /* What each node tells the others about its server. The core compares `databases`, and only carries the rest. */
@@ -40,12 +44,20 @@ struct group_config {
     char name[GROUP_NAME_SIZE]; /* "": this node is in a cluster, not in a group */
     bool bootstrap;
     unsigned node_count;
-    struct group_address nodes[GROUP_NODES_MAX];
+    struct group_address nodes[GROUP_LIST_MAX];
     struct group_server server;
 };
 
 /* Sets `nodes` from the values of group-nodes and group-witnesses. ERR_INVALID comes with a text that names the directive and the word. */
 enum err group_config_parse(const char *nodes, const char *witnesses, struct group_config *config) WARN_UNUSED;
+
+/* In a list that names no regions, all nodes count as being in any region. */
+bool group_address_is_in(const struct group_address *address, const char *region);
+
+struct group_size {
+    unsigned nodes, data_nodes;
+};
+struct group_size group_config_size(const struct group_config *config, const char *region);
 
 /* Whether nodes.conf can hold this host. */
 bool group_host_valid(const char *host);

@@ -261,7 +261,7 @@ const struct option option_table[] = {
       "Run as a node of the replica group with this name, with synchronous replication. Sentinel clients ask for this name."),
     Z("group-nodes", OPTION_LIST, 0, "", group_directives_shape_list,
       "The three to seven nodes of the group, each as `HOST:PORT` or `HOST:PORT@BUS-PORT`. With `tls-cluster yes`, the port is the "
-      "node's `tls-port`."),
+      "node's `tls-port`. With a standby region, it lists that many in each region, and each entry begins with `REGION/`."),
     Z("group-witnesses", OPTION_LIST, 0, "", group_directives_shape_list,
       "The entries of `group-nodes` that take part in elections but hold no data."),
     B("group-bootstrap", NULL, 0, "yes", "Found a new group when all listed nodes are running and none of them belongs to a group."),

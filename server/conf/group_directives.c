@@ -69,9 +69,14 @@ static bool is_changed(struct config *c, const char *directive)
     return !config_is_default(c, config_index(directive));
 }
 
-static int data_nodes(const struct config *c)
+/* Counts the nodes of this node's region, because only they can be in an in-sync set with it. */
+static int data_nodes(struct config *c, const struct group_config *group)
 {
-    return (int)(config_int(c, "group-nodes") - config_int(c, "group-witnesses"));
+    struct buf region = {0};
+    const unsigned count = group_config_size(group, config_string(c, "region", &region)).data_nodes;
+
+    buf_free(&region);
+    return (int)count;
 }
 
 static enum err check_lists(struct config *c)
@@ -79,9 +84,11 @@ static enum err check_lists(struct config *c)
     struct group_config group = {0};
 
     TRY(group_directives_parse(c, &group));
-    if (config_is_set(c, "sync-min-copies") && config_int(c, "sync-min-copies") > data_nodes(c))
-        return err_set(ERR_INVALID, "sync-min-copies is %d, but only %d nodes of group-nodes hold data",
-                       (int)config_int(c, "sync-min-copies"), data_nodes(c));
+    if (data_nodes(c, &group) == 0)
+        return err_set(ERR_INVALID, "group-nodes names regions, so the directive region must be set to one of them");
+    if (config_is_set(c, "sync-min-copies") && config_int(c, "sync-min-copies") > data_nodes(c, &group))
+        return err_set(ERR_INVALID, "sync-min-copies is %d, but only %d nodes of group-nodes hold data%s",
+                       (int)config_int(c, "sync-min-copies"), data_nodes(c, &group), is_changed(c, "region") ? " in this region" : "");
     return OK;
 }
 
@@ -185,9 +192,12 @@ static void change_default(struct config *c, const char *directive, const char *
 /* With only two data nodes, a minimum of two copies would stop the group whenever one of them fails. */
 static enum err apply_defaults(void *context, struct config *c)
 {
-    const bool has_spare = data_nodes(c) > 2;
+    struct group_config group = {0};
+    bool has_spare;
 
     (void)context;
+    TRY(group_directives_parse(c, &group));
+    has_spare = data_nodes(c, &group) > 2;
     change_default(c, "sync-replication", "yes", 1);
     change_default(c, "sync-min-copies", has_spare ? "2" : "1", has_spare ? 2 : 1);
     return OK;
@@ -205,6 +215,7 @@ enum err group_directives_settle(struct config *c)
     config_on_change(c, "tls-replication", CONFIG_CHECK, check_consistent, NULL);
     config_on_change(c, "sync-replication", CONFIG_CHECK, check_consistent, NULL);
     config_on_change(c, "sync-min-copies", CONFIG_CHECK, check_consistent, NULL);
+    config_on_change(c, "region", CONFIG_CHECK, check_consistent, NULL);
     config_on_change(c, "group-nodes", CONFIG_APPLY, apply_defaults, NULL);
     config_on_change(c, "group-witnesses", CONFIG_APPLY, apply_defaults, NULL);
     return apply_defaults(NULL, c);

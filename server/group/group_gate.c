@@ -36,12 +36,12 @@ static bool handles_whole_data(const struct gate *g)
 
 static bool awaits_first_sync(struct node *n)
 {
-    return commit_gate_mode(node_commit_gate(n)) == COMMIT_REPLICA_DOWN && wal_tail(node_wal(n)) == 0;
+    return commit_gate_mode(node_commit_gate(n)) != COMMIT_REPLICA && wal_tail(node_wal(n)) == 0;
 }
 
 static bool may_run(struct node *n, const struct gate *g)
 {
-    if (!commit_gate_is_on(node_commit_gate(n)) || node_is_witness(n))
+    if ((!commit_gate_is_on(node_commit_gate(n)) && !node_is_replica(n)) || node_is_witness(n))
         return !g->command->touches_data && !subscribes(g->command) && !handles_whole_data(g);
     /* A transaction or a script that has begun runs to its end. The commit gate decides whether its reply leaves. */
     if (g->session->in_exec || g->session->in_script)

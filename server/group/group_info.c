@@ -33,6 +33,8 @@ static void write_node(const struct group_view *view, int index, struct buf *out
     buf_append_format(out, ",role=%s,reachable=%d,in_sync=%d,offset=%llu,host=%s,port=%u,tls_port=%u,id=%s,differs=", role_of(view, index),
                       n->reachable, n->member, (unsigned long long)n->offset, n->host, n->port, n->tls_port, n->id);
     group_settings_print(n->differing_settings, out);
+    if (n->region[0] != '\0')
+        buf_append_format(out, ",region=%s,standby=%d", n->region, n->standby);
     buf_append_str(out, "\r\n");
 }
 
@@ -40,12 +42,13 @@ void group_info_write(void *node, struct buf *out)
 {
     struct group_view view;
     uint32_t differing = 0;
-    unsigned reachable = 0;
+    unsigned active = 0, reachable = 0;
 
     group_view_get(node, &view);
     for (unsigned i = 0; i < view.node_count; i++) {
         differing |= view.nodes[i].differing_settings;
-        reachable += view.nodes[i].reachable;
+        active += !view.nodes[i].standby;
+        reachable += !view.nodes[i].standby && view.nodes[i].reachable;
     }
     buf_append_format(out, "group_name:%s\r\ngroup_id:%s\r\ngroup_role:%s\r\n", view.name, view.id, role_of(&view, view.myself));
     buf_append_format(out, "group_state:%s\r\ngroup_waiting_for:%s\r\ngroup_master:",
@@ -55,7 +58,7 @@ void group_info_write(void *node, struct buf *out)
     buf_append_format(out, "\r\ngroup_term:%llu\r\ngroup_failovers:%llu\r\ngroup_ports_open:%d\r\n", (unsigned long long)view.term,
                       (unsigned long long)view.failovers, view.ports_open);
     buf_append_format(out, "group_nodes:%u\r\ngroup_nodes_reachable:%u\r\ngroup_quorum:%u\r\ngroup_differing_settings:%d\r\n",
-                      view.node_count, reachable, view.quorum, __builtin_popcount(differing));
+                      active, reachable, view.quorum, __builtin_popcount(differing));
     for (int i = 0; i < (int)view.node_count; i++)
         write_node(&view, i, out);
 }

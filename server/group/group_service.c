@@ -56,8 +56,12 @@ struct group_service {
 /* An operator whose command ends the term must still get its reply. */
 static bool ends_terms(const struct command *command)
 {
-    return command != NULL &&
-           (strcmp(command->name, "failover") == 0 || strcmp(command->name, "syncset") == 0 || strcmp(command->name, "shutdown") == 0);
+    static const char *const names[] = {"failover", "syncset", "shutdown", "cluster|region"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names && command != NULL; i++)
+        if (strcmp(command->name, names[i]) == 0)
+            return true;
+    return false;
 }
 
 static void collect_client(void *ids, const struct client_snapshot *client)
@@ -114,10 +118,12 @@ static void set_text(char *out, size_t size, const char *text)
     memcpy(out, text, strnlen(text, size - 1));
 }
 
-static void read_node(const struct group_report_node *from, const struct group_server *own, struct group_view_node *to)
+static void read_node(const struct group_report_node *from, const struct group_report_node *own, struct group_view_node *to)
 {
     set_text(to->id, sizeof to->id, from->id);
     set_text(to->host, sizeof to->host, from->address->host);
+    set_text(to->region, sizeof to->region, from->region);
+    to->standby = from->standby;
     to->listed_port = from->address->port;
     to->port = from->port;
     to->tls_port = from->tls_port;
@@ -135,13 +141,13 @@ static void read_node(const struct group_report_node *from, const struct group_s
     to->tls_proxy_port = from->server->tls_proxy_port;
     to->sentinel_port = from->server->sentinel_port;
     to->tls_sentinel_port = from->server->tls_sentinel_port;
-    if (own != NULL && from->connected)
-        to->differing_settings = group_settings_compare(own, from->server);
+    if (own != NULL && own->server != NULL && from->connected)
+        to->differing_settings = group_settings_compare(own->server, from->server, own->standby == from->standby);
 }
 
 static void read_report(const struct group_report *report, struct group_view *view)
 {
-    const struct group_server *own = report->myself != GROUP_NOBODY ? report->nodes[report->myself].server : NULL;
+    const struct group_report_node *own = report->myself != GROUP_NOBODY ? &report->nodes[report->myself] : NULL;
 
     set_text(view->id, sizeof view->id, report->id);
     set_text(view->waiting_for, sizeof view->waiting_for, report->waiting_for);
@@ -150,6 +156,7 @@ static void read_report(const struct group_report *report, struct group_view *vi
     view->master = report->master != GROUP_NOBODY ? report->master : GROUP_VIEW_NOBODY;
     view->quorum = report->quorum;
     view->is_witness = report->kind == GROUP_KIND_WITNESS;
+    view->is_standby = report->standby;
     view->has_majority = report->has_majority;
     view->failing_over = report->failing_over;
     view->node_count = report->node_count;

@@ -66,12 +66,17 @@ void group_settings_watch(struct config *c, config_changed *changed, void *conte
         config_on_change(c, compared[i], CONFIG_APPLY, changed, context);
 }
 
-uint32_t group_settings_compare(const struct group_server *a, const struct group_server *b)
+static bool is_regional(const char *directive)
+{
+    return strcmp(directive, "sync-min-copies") == 0 || strcmp(directive, "archive-repository") == 0;
+}
+
+uint32_t group_settings_compare(const struct group_server *a, const struct group_server *b, bool same_region)
 {
     uint32_t bits = 0;
 
     for (size_t i = 0; i < COMPARED; i++)
-        if (a->settings[i] != 0 && b->settings[i] != 0 && a->settings[i] != b->settings[i])
+        if (a->settings[i] != 0 && b->settings[i] != 0 && a->settings[i] != b->settings[i] && (same_region || !is_regional(compared[i])))
             bits |= UINT32_C(1) << i;
     return bits;
 }

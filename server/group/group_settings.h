@@ -15,8 +15,8 @@ void group_settings_read(struct config *c, struct group_config *out);
 /* Has `changed` called whenever CONFIG SET changes something that group_settings_read reads. */
 void group_settings_watch(struct config *c, config_changed *changed, void *context);
 
-/* A bit for each setting that differs. */
-uint32_t group_settings_compare(const struct group_server *a, const struct group_server *b);
+/* A bit for each setting that differs. Some settings may differ between regions. */
+uint32_t group_settings_compare(const struct group_server *a, const struct group_server *b, bool same_region);
 
 /* Appends the directives of these bits, separated by '+'. */
 void group_settings_print(uint32_t bits, struct buf *out);

@@ -17,10 +17,11 @@ struct group_board;
 
 /* The sizes of texts include the terminator. */
 enum {
-    GROUP_VIEW_NODES_MAX = 16,
+    GROUP_VIEW_NODES_MAX = 24,
     GROUP_VIEW_NAME_SIZE = 65,
     GROUP_VIEW_ID_SIZE = 41,
     GROUP_VIEW_HOST_SIZE = 256,
+    GROUP_VIEW_REGION_SIZE = 27,
     GROUP_VIEW_TEXT_SIZE = 768,
     GROUP_VIEW_NOBODY = -1,
 };
@@ -40,6 +41,9 @@ struct group_view_node {
     bool serves;                 /* a reachable master that holds its term, or a reachable member that follows the master */
     uint32_t differing_settings; /* a bit for each setting in which it differs from this node (server/group/group_settings.h) */
 
+    char region[GROUP_VIEW_REGION_SIZE]; /* "": none */
+    bool standby;                        /* it is outside the active region, so no client is sent to it */
+
     /* Listeners are not called for a change of these. */
     uint64_t offset;
     msec_t silent_ms;
@@ -55,6 +59,7 @@ struct group_view {
     int master;        /* likewise: the last known master, even if it has failed. See its `serves` */
     unsigned quorum;   /* the size of a majority */
     bool is_witness;   /* this node has joined as one */
+    bool is_standby;   /* this node is outside the active region */
     bool failing_over; /* this master is handing over its role */
     bool has_majority; /* this node reaches that many, itself included */
     bool ports_open;   /* the proxy and Sentinel ports should listen: there is a majority, and a master served within two node timeouts */

@@ -248,7 +248,7 @@ static enum err ckquorum(struct call *c, const struct context *x)
     char text[128];
 
     for (unsigned i = 0; i < group->node_count; i++)
-        usable += group->nodes[i].reachable;
+        usable += group->nodes[i].reachable && !group->nodes[i].standby;
     if (!group->has_majority)
         return reply_error(c, "NOQUORUM %u usable Sentinels. A failover needs %u", usable, group->quorum);
     snprintf(text, sizeof text, "OK %u usable Sentinels. Quorum and failover authorization can be reached", usable);

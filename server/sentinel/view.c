@@ -53,6 +53,8 @@ struct sentinel_instances sentinel_view_list(const struct sentinel_view *view, e
         const struct group_view_node *node = &view->group.nodes[i];
         unsigned port = data_port(node, tls), sentinel_port = tls ? node->tls_sentinel_port : node->sentinel_port;
 
+        if (node->standby)
+            continue;
         if (role == SENTINEL_REPLICA && port != 0 && !node->witness && !is_same_node(node, &view->master))
             list.items[list.count++] = (struct sentinel_instance){node, role, port, !node->serves};
         if (role == SENTINEL_PEER && sentinel_port != 0 && i != view->group.myself)

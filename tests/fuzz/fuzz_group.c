@@ -29,7 +29,7 @@ static void parse_lists(struct slice bytes)
     buf_append(&text, "\0", 2);
     nodes = (const char *)text.data;
     if (group_config_parse(nodes, nodes + strlen(nodes) + 1, &config) == OK)
-        check(config.node_count >= GROUP_NODES_MIN && config.node_count <= GROUP_NODES_MAX);
+        check(config.node_count >= GROUP_NODES_MIN && config.node_count <= GROUP_LIST_MAX);
     for (unsigned i = 0; i < config.node_count; i++)
         check(group_host_valid(config.nodes[i].host) && config.nodes[i].port != 0);
     buf_free(&text);

@@ -258,7 +258,7 @@ class RegionGroup(Regions):
         self.start(self.west)
 
     def set_nodes(self, nodes: list[RegionNode]) -> None:
-        listed = [node.listed_address for node in nodes]
+        listed = [f"{node.region}/{node.listed_address}" for node in nodes]
         witnesses = [node.listed_address for node in nodes if node.witness]
         for node in nodes:
             node.options.update(group_nodes=listed, group_witnesses=witnesses or None)
