@@ -184,13 +184,13 @@ void net_init(struct net *net)
         o->config.node_timeout_ms = NET_TIMEOUT_MS;
         o->config.group = (struct group_config){.name = "jobs", .bootstrap = true, .server.databases = 16};
     }
-    net_wipe(net, "abcde");
-    net_set_list(net, "abcde", "a:1 b:1 c:1", "");
+    net_wipe(net, "abcdef");
+    net_set_list(net, "abcdef", "a:1 b:1 c:1", "");
 }
 
 void net_fini(struct net *net)
 {
-    net_wipe(net, "abcde");
+    net_wipe(net, "abcdef");
     for (size_t i = 0; i < NET_QUEUE_MAX; i++)
         buf_free(&net->queue[i].bytes);
 }

@@ -1,7 +1,7 @@
 /*
  * group_net.h - a few real cores on a network without delays, for the tests of replica groups.
  *
- * The hosts are "a" to "e", and every name that begins with such a letter leads to that host. The drivers have no data: a replica is up to
+ * The hosts are "a" to "f", and every name that begins with such a letter leads to that host. The drivers have no data: a replica is up to
  * date as soon as its master leads.
  */
 #ifndef CAIRN_TESTS_UNIT_CLUSTER_GROUP_NET_H
@@ -11,7 +11,7 @@
 #include "cluster/group/group.h"
 #include "cluster/sync/sync.h"
 
-enum { A, B, C, D, E, NET_HOSTS };
+enum { A, B, C, D, E, F, NET_HOSTS };
 enum { NET_TIMEOUT_MS = 2000, NET_LINKS_MAX = 256, NET_QUEUE_MAX = 1024 };
 
 struct net_host {
