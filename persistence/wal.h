@@ -143,9 +143,15 @@ bool wal_space_low(const struct wal *wal);
 bool wal_space_gone(const struct wal *wal);
 void wal_space_reserve_set(struct wal *wal, uint64_t bytes);
 
+/* Whether as many bytes again are free above the reserve. What is kept only under this condition never makes space low. */
+bool wal_space_affords(const struct wal *wal, uint64_t kept_bytes);
+
 enum wal_fsync wal_fsync_policy(const struct wal *wal);
 void wal_fsync_policy_set(struct wal *wal, enum wal_fsync policy);
 void wal_retention_set(struct wal *wal, uint64_t retain_bytes, msec_t retain_ms);
+
+/* Also keeps the positions after `from`, while the log has at most bytes_max and wal_space_affords it. 0 bytes turn that off. */
+void wal_standby_retention_set(struct wal *wal, lsn_t from, uint64_t bytes_max);
 
 /* ---- What may go ---- */
 

@@ -36,6 +36,13 @@ void wal_space_ask(struct wal *wal)
         log_event(LOG_WARNING, "log_space_low=%d dir=%s free=%" PRIu64, low, wal->dir, bytes);
 }
 
+bool wal_space_affords(const struct wal *wal, uint64_t kept_bytes)
+{
+    const int64_t left = atomic_load(&wal->space_left);
+
+    return left >= 0 && kept_bytes <= (uint64_t)left;
+}
+
 /* ---- Sealing ---- */
 
 /* The oldest full segment beyond the newest raw_bytes of full ones. Under load most segments are dropped within seconds:
@@ -109,6 +116,11 @@ static bool seal_one(struct wal *wal)
 
 /* ---- Retention ---- */
 
+static bool standby_needs(struct wal *wal, const struct wal_segment *s)
+{
+    return atomic_load(&wal->standby_bytes_max) > 0 && s->end > atomic_load(&wal->standby_from);
+}
+
 /* Whether the first segment may go; then *next is where the log begins without it. */
 static bool drop_pick(struct wal *wal, struct wal_segment *out, lsn_t *next)
 {
@@ -125,6 +137,7 @@ static bool drop_pick(struct wal *wal, struct wal_segment *out, lsn_t *next)
         bytes += wal->segments[i].bytes;
     drop = drop && (bytes > atomic_load(&wal->retain_bytes) || (age > 0 && now - out->time_ms > age) ||
                     wal_space_low(wal)); /* a replica's comfort is not worth refusing writes */
+    drop = drop && (!standby_needs(wal, out) || bytes > atomic_load(&wal->standby_bytes_max) || !wal_space_affords(wal, bytes));
     drop = drop || (wal->segments_count > 1 && out->synced && out->end < atomic_load(&wal->floor) &&
                     out->first < atomic_load(&wal->damaged_end));
     if (drop)
@@ -160,7 +173,9 @@ static bool drop_one(struct wal *wal)
     pthread_mutex_unlock(&wal->files_lock);
     if ((e = wal->vfs->unlink(wal->vfs->context, path)) != OK && e != ERR_NOT_FOUND)
         log_event(LOG_WARNING, "log_unlink_failed file=%s %s", path, err_text());
-    if (wal_space_low(wal))
+    if (standby_needs(wal, &s) && s.first <= atomic_load(&wal->standby_from))
+        log_event(LOG_WARNING, "standby_log_released position=%" PRIu64 ": a standby node before this position needs a full sync", next);
+    if (wal_space_low(wal) || standby_needs(wal, &s))
         wal_space_ask(wal);
     return true;
 }
@@ -175,11 +190,8 @@ void wal_drop_unneeded(struct wal *wal)
 
 void wal_keep(struct wal *wal)
 {
-    wal_drop_unneeded(wal); /* first: what goes needs no compression */
     pthread_mutex_lock(&wal->keep_lock);
-    while (seal_one(wal))
-        continue;
-    while (drop_one(wal))
+    while (drop_one(wal) || seal_one(wal)) /* dropping comes first: it saves compression, and sealing may never catch up */
         continue;
     pthread_mutex_unlock(&wal->keep_lock);
 }
@@ -196,6 +208,12 @@ void wal_retention_set(struct wal *wal, uint64_t retain_bytes, msec_t retain_ms)
 {
     atomic_store(&wal->retain_bytes, retain_bytes);
     atomic_store(&wal->retain_ms, retain_ms);
+}
+
+void wal_standby_retention_set(struct wal *wal, lsn_t from, uint64_t bytes_max)
+{
+    atomic_store(&wal->standby_from, from);
+    atomic_store(&wal->standby_bytes_max, bytes_max);
 }
 
 int wal_hold(struct wal *wal, lsn_t lsn)

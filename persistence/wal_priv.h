@@ -70,6 +70,8 @@ struct wal {
     _Atomic int policy;
     _Atomic uint64_t retain_bytes;
     _Atomic int64_t retain_ms;
+    _Atomic lsn_t standby_from;
+    _Atomic uint64_t standby_bytes_max;
     _Atomic uint64_t writes, write_bytes, write_us, syncs, sync_us, sync_us_max;
     _Atomic uint64_t sync_buckets[WAL_SYNC_BUCKETS];
 

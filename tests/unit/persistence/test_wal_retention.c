@@ -109,6 +109,65 @@ START_TEST(wal__keeps_nothing_for_replicas_while_the_disk_is_nearly_full)
 }
 END_TEST
 
+/* Fills a log of which neither recovery nor ordinary replicas need anything, and returns its size. */
+static uint64_t fill_unneeded(void)
+{
+    struct wal_figures figures;
+
+    options.retain_bytes = 0;
+    open_log();
+    fill_slowly(60);
+    wal_keep(wal);
+    wal_figures(wal, &figures);
+    return figures.bytes;
+}
+
+static struct wal_figures keep_for_standby(lsn_t from, uint64_t bytes_max)
+{
+    struct wal_figures figures;
+
+    wal_standby_retention_set(wal, from, bytes_max);
+    wal_trim(wal, wal_tail(wal));
+    wal_keep(wal);
+    wal_figures(wal, &figures);
+    return figures;
+}
+
+START_TEST(wal__keeps_what_the_standby_needs_and_no_more)
+{
+    const uint64_t bytes = fill_unneeded();
+    const lsn_t middle = wal_tail(wal) / 2;
+
+    ck_assert_uint_eq(keep_for_standby(0, bytes).first, 0);
+    ck_assert_uint_gt(keep_for_standby(middle, bytes).first, 0);
+    ck_assert_uint_le(keep_for_standby(middle, bytes).first, middle);
+    ck_assert_uint_gt(keep_for_standby(middle, 0).first, middle);
+}
+END_TEST
+
+START_TEST(wal__keeps_at_most_the_limit_for_the_standby)
+{
+    const uint64_t bytes = fill_unneeded();
+    const struct wal_figures figures = keep_for_standby(0, bytes * 3 / 4);
+
+    ck_assert_uint_le(figures.bytes, bytes * 3 / 4);
+    ck_assert_uint_gt(figures.segments, 1);
+}
+END_TEST
+
+START_TEST(wal__gives_the_standby_up_before_space_is_low)
+{
+    const uint64_t bytes = fill_unneeded();
+
+    disk->free_bytes = options.space_reserve + bytes * 3 / 4;
+    close_log();
+    open_log();
+    ck_assert(!wal_space_low(wal));
+    ck_assert_uint_gt(keep_for_standby(0, UINT64_MAX).first, 0);
+    ck_assert_uint_gt(keep_for_standby(0, UINT64_MAX).segments, 1);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -120,5 +179,8 @@ int main(void)
     tcase_add_test(tests, wal__trims_nothing_in_front_of_a_hold);
     tcase_add_test(tests, wal__warns_before_the_disk_is_full);
     tcase_add_test(tests, wal__keeps_nothing_for_replicas_while_the_disk_is_nearly_full);
+    tcase_add_test(tests, wal__keeps_what_the_standby_needs_and_no_more);
+    tcase_add_test(tests, wal__keeps_at_most_the_limit_for_the_standby);
+    tcase_add_test(tests, wal__gives_the_standby_up_before_space_is_low);
     return suite_run("wal_retention", tests);
 }
