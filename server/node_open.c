@@ -109,6 +109,16 @@ static enum err lock_directory(struct node *n)
     return lock_log(n) == ERR_AGAIN ? ERR_AGAIN : OK; /* open_data creates a missing folder, and reports other errors */
 }
 
+/* Until replication knows whether there is a standby region, and what it needs (repl_region.h). */
+static void keep_log_for_standby(struct node *n)
+{
+    struct buf region = {0};
+
+    if (n->config != NULL && config_string(n->config, "region", &region)[0] != '\0')
+        wal_standby_retention_set(n->wal, 0, (uint64_t)config_int(n->config, "region-log-retention-bytes"));
+    buf_free(&region);
+}
+
 static enum err open_data(struct node *n, const struct options *o)
 {
     char store_dir[VFS_PATH_MAX];
@@ -139,6 +149,7 @@ static enum err open_data(struct node *n, const struct options *o)
     TRY(folder_has(n->dir, "store/" STORE_CURRENT_FILE, &wal.must_exist));
     check(getrandom(&wal.seed, sizeof wal.seed, 0) == sizeof wal.seed);
     TRY(wal_open(vfs_watched(), n->log_dir, &wal, &found, &n->wal));
+    keep_log_for_standby(n);
     if (found.torn_bytes > 0)
         log_event(LOG_WARNING, "log: torn tail cut: position=%llu bytes=%llu", (unsigned long long)found.torn_position,
                   (unsigned long long)found.torn_bytes);

@@ -25,6 +25,7 @@
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl.h"
+#include "server/replication/state/repl_region.h"
 #include "server/replication/state/replica_list.h"
 #include "server/replication/sync/repl_sync.h"
 #include "server/snapshot/origin.h"
@@ -216,6 +217,8 @@ static void set_region_status(struct cluster_service *s, const struct region_sta
     pthread_mutex_lock(&s->region_lock);
     s->region = *status;
     pthread_mutex_unlock(&s->region_lock);
+    if (s->repl != NULL)
+        repl_region_set(s->repl, status);
 }
 
 static void obey_region(struct cluster_service *s, const struct region_action *a)

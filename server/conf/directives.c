@@ -218,6 +218,9 @@ const struct option option_table[] = {
       "The amount of log that is kept for disconnected replicas, in addition to what a restart needs."),
     I("wal-retention-seconds", "repl-log-retention-seconds", 0, "0", 0, ANY,
       "The maximum age of the log that is kept for replicas. 0 means no limit."),
+    M("region-log-retention-bytes", NULL, 0, "16gb", 0, ANY,
+      "The size to which the log may grow while a node of the standby region still needs it. It never takes more than half of the disk "
+      "space above `disk-free-min` for that."),
     M("repl-backlog-size", NULL, 0, "1mb", 1, ANY, "A value above 1 MB raises `wal-retention-bytes` to that value."),
     I("min-replicas-to-write", "min-slaves-to-write", 0, "0", 0, INT32_MAX,
       "Refuse writes unless this many replicas are connected and within `min-replicas-max-lag`."),

@@ -13,6 +13,7 @@ room(server_replication
         state/repl_dialect.c
         state/repl_backup_times.c
         state/repl_ledger.c
+        state/repl_region.c
         state/repl_slot_marks.c
         state/repl_state.c
         state/repl_tail_sum.c
@@ -40,6 +41,7 @@ room(server_replication
         master/repl_master.c
         master/repl_rewind_serve.c
         master/repl_serve.c
+        master/repl_standby.c
         master/repl_wait.c
         replica/apply_progress.c
         replica/full_sync_load.c
@@ -50,6 +52,7 @@ room(server_replication
         replica/repl_apply_multi.c
         replica/repl_apply_threads.c
         replica/repl_damage.c
+        replica/repl_generation.c
         replica/repl_imports.c
         replica/repl_link.c
         replica/repl_lost_writes.c

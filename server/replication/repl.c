@@ -16,6 +16,7 @@
 #include "server/replication/repl_priv.h"
 #include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_ledger.h"
+#include "server/replication/state/repl_region.h"
 #include "server/replication/state/repl_users.h"
 #include "server/replication/state/repl_verify.h"
 #include "server/run/facts.h"
@@ -160,6 +161,8 @@ static void tick(void *context, msec_t now_ms)
     repl_failover_tick(r, now_ms);
     repl_damage_tick(r, now_ms);
     repl_lost_tick(r);
+    repl_generation_tick(r);
+    repl_region_tick(r);
     repl_verify_tick(r, now_ms);
 }
 
@@ -209,6 +212,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     pthread_mutex_init(&r->link.lock, NULL);
     pthread_mutex_init(&r->list.lock, NULL);
     settings_open(r);
+    repl_region_open(r);
     repl_dialect_open(r);
     repl_verify_open(r);
     repl_ledger_open(r);
@@ -270,6 +274,7 @@ void repl_close(struct repl *r)
     repl_backup_times_close(r);
     repl_marks_close(r);
     repl_copy_close(r);
+    repl_region_close(r);
     pthread_mutex_destroy(&r->role.lock);
     pthread_mutex_destroy(&r->role.publish_lock);
     pthread_mutex_destroy(&r->link.lock);

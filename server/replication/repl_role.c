@@ -307,7 +307,7 @@ static enum err failover_check(struct repl *r, struct call *c, const struct fail
         char ip[REPL_IP_MAX];
         int port;
 
-        if (p->gone)
+        if (!replica_counts(p))
             continue;
         any = true;
         replica_address(p, ip, &port);

@@ -28,7 +28,8 @@ static enum rank rank_of(struct repl *r, const struct replica *p, msec_t now_ms)
     const struct repl_failover *f = r->failover;
     const enum health_grade grade = health_grade_of(p->condition.health);
 
-    if (p->gone || p->state != REPLICA_ONLINE || !repl_sync_may_take_over(r, p) || (f->port != 0 && !has_address(p, f->host, f->port)))
+    if (!replica_counts(p) || p->state != REPLICA_ONLINE || !repl_sync_may_take_over(r, p) ||
+        (f->port != 0 && !has_address(p, f->host, f->port)))
         return RANK_EXCLUDED;
     if (p->condition.is_incomplete)
         return RANK_INCOMPLETE;

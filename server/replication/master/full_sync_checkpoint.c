@@ -152,7 +152,7 @@ static bool is_usable(struct repl *r, const struct held *h)
     struct history history;
 
     wal_history(r->wal, &history);
-    return strcmp(history.replid, h->replid) == 0 && history.generation == h->generation && !atomic_load(&h->damaged);
+    return strcmp(history.replid, h->replid) == 0 && history.generation == h->generation && !atomic_load(&h->withdrawn);
 }
 
 static bool is_young(struct repl *r, const struct held *h)

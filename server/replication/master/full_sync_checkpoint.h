@@ -17,7 +17,7 @@
 
 struct repl;
 
-struct held { /* constant but for `damaged` and the last group */
+struct held { /* constant but for `withdrawn` and the last group */
     char id[COPY_ID_BYTES + 1];
     char replid[HISTORY_ID_BYTES + 1]; /* of the history that the position is on */
     char dir[VFS_PATH_MAX];
@@ -30,7 +30,7 @@ struct held { /* constant but for `damaged` and the last group */
     size_t files;
     uint64_t bytes;
     int hold;             /* the log behind the position stays readable */
-    atomic_bool damaged;  /* one of its files is: no replica gets it any more */
+    atomic_bool withdrawn; /* a file is damaged, or its log is too long: no replica gets it any more */
     /* Under the lock of all */
     struct held *next;
     unsigned users;

@@ -1,7 +1,7 @@
 /*
  * full_sync_files.c - a whole copy by files, sent: a checkpoint's files in frames, while writes go on.
  *
- * One thread gives waiting replicas their turn, repl-copies-max at a time, the longest waiting first; each copy has a thread.
+ * One thread gives waiting replicas their turn, repl-copies-max of each audience, the longest waiting first; each copy has a thread.
  * Who waits hears a newline every second (repl_feed.c), as of a primary that prepares.
  *
  *   WAITS --turn--> held_get --> COPIES: "+FULLRESYNC", "$FILES:id", MANIFEST, CHUNK ..., LIBRARIES ..., END --first ACK--> ONLINE
@@ -81,7 +81,7 @@ static enum err verify_file(struct job *j, uint32_t number, const char *path)
     enum err e = store_check_file(node_store(j->repl->node), &check);
 
     if (e == ERR_CORRUPT)
-        atomic_store(&j->held->damaged, true);
+        atomic_store(&j->held->withdrawn, true);
     return e;
 }
 
@@ -192,7 +192,7 @@ static void sending_ends(struct job *j)
 
     pthread_mutex_lock(&r->list.lock);
     if (j->sending)
-        j->repl->master->ship.running--;
+        audience_of(r, j->replica)->ships_running--;
     j->sending = false;
     repl_copy_wake(r);
     pthread_mutex_unlock(&r->list.lock);
@@ -264,13 +264,15 @@ static void job_run(void *context)
         sending_ends(j);
         if (e == OK)
             linger(j);
+        if (repl_standby_costs_too_much(r, p, j->held->lsn)) /* otherwise the replica would resume it, and go on holding the log */
+            atomic_store(&j->held->withdrawn, true);
         held_put(j->repl->master->ship.helds, j->held);
     }
     sending_ends(j);
     pthread_mutex_lock(&r->list.lock);
     p->in_copy = false;
     pthread_mutex_unlock(&r->list.lock);
-    background_wake(&r->master->feed_thread);
+    background_wake(r->list.feed_thread);
 }
 
 /* ---- Turns ---- */
@@ -293,10 +295,11 @@ static struct replica *next_in_line(struct repl *r)
     const struct ship *s = &r->master->ship;
     struct replica *found = NULL;
 
-    if (s->running >= (size_t)atomic_load(&r->settings.copies_max) || clock_steady_ms() < s->not_before_ms)
+    if (clock_steady_ms() < s->not_before_ms)
         return NULL;
     for (struct replica *p = r->list.replicas; p != NULL; p = p->next)
-        if (!p->gone && !p->in_copy && p->state == REPLICA_WAITS && ship_takes(r, p))
+        if (!p->gone && !p->in_copy && p->state == REPLICA_WAITS && ship_takes(r, p) &&
+            audience_of(r, p)->ships_running < (size_t)atomic_load(&r->settings.copies_max))
             found = p;
     return found;
 }
@@ -333,7 +336,7 @@ void ship_run(void *context)
         wait_ms = jobs != NULL || repl_replica_waits(r) ? TURN_MS : REPL_REST_MS;
         if (p != NULL) {
             p->in_copy = true;
-            s->running++;
+            audience_of(r, p)->ships_running++;
         }
         pthread_mutex_unlock(&r->list.lock);
         if (p != NULL) {

@@ -26,7 +26,7 @@ static bool needs_log(struct repl *r, struct replica *p, msec_t now_ms)
 {
     uint64_t lag = lag_of(r, p);
 
-    if (p->no_acks || p->rdb_only || wal_space_low(r->wal))
+    if (p->no_acks || p->rdb_only || wal_space_low(r->wal) || repl_standby_costs_too_much(r, p, position_of(p)))
         return false;
     if (p->state == REPLICA_ONLINE)
         return lag > REPL_FEED_PENDING_MAX && lag <= 2 * p->backlog.first_lag;

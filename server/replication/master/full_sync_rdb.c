@@ -2,8 +2,8 @@
  * full_sync_rdb.c - a whole copy to replicas that cannot continue, and take no files (full_sync_files.c): an RDB file of a view, sent while
  * writes go on.
  *
- * (1) One copy at a time; replicas that wait when it begins share it, as far as they take the same dialect and framing: "$EOF:mark"
- *     for those that said so, a file with its length first for the others.
+ * (1) One copy at a time for each audience; replicas that wait when it begins share it, as far as they take the same dialect and
+ *     framing: "$EOF:mark" for those that said so, a file with its length first for the others.
  * (2) The log is held from the view's position (full_sync_hold.c), so the stream goes on where the file ends.
  * (3) Behind the mark nothing is sent until the replica's first ACK: a real replica does not find the mark otherwise.
  * (4) The slowest of the group sets the pace: nobody gets more than REPL_COPY_PENDING_MAX ahead of its socket.
@@ -174,7 +174,7 @@ static enum err save(struct copy *c, struct set_view *view, const struct history
 
 static enum err spool_open(struct copy *c)
 {
-    snprintf(c->path, sizeof c->path, "%s/copy.rdb.tmp", node_dir(c->repl->node));
+    snprintf(c->path, sizeof c->path, "%s/%scopy.rdb.tmp", node_dir(c->repl->node), c->group[0]->standby ? "standby-" : "");
     c->file = open(c->path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (c->file < 0)
         return err_set(ERR_IO, "%s: %s", c->path, strerror(errno));
@@ -224,7 +224,7 @@ static void finish(struct copy *c, enum err e)
             p->state = REPLICA_ONLINE;
     }
     pthread_mutex_unlock(&r->list.lock);
-    background_wake(&r->master->feed_thread);
+    background_wake(r->list.feed_thread);
 }
 
 static enum err copy_run(struct copy *c, struct set_view *view)
@@ -287,10 +287,10 @@ static enum rdb_dialect dialect_for(struct repl *r, const struct replica *p)
 }
 
 /* Under list.lock: those that wait and take what the first of them takes. */
-static void gather(struct copy *c)
+static void gather(struct copy *c, const struct audience *a)
 {
     for (struct replica *p = c->repl->list.replicas; p != NULL && c->count < REPL_COPY_GROUP_MAX; p = p->next) {
-        if (p->gone || p->in_copy || p->state != REPLICA_WAITS || ship_takes(c->repl, p) ||
+        if (p->gone || p->in_copy || p->state != REPLICA_WAITS || ship_takes(c->repl, p) || audience_of(c->repl, p) != a ||
             (c->count > 0 && (p->capa_eof != c->by_eof || p->no_keys != c->no_keys || p->rdb_only != c->is_backup ||
                               dialect_for(c->repl, p) != c->dialect)))
             continue;
@@ -305,19 +305,20 @@ static void gather(struct copy *c)
 
 void repl_copy_run(void *context)
 {
-    struct repl *r = context;
+    struct audience *a = context;
+    struct repl *r = a->repl;
 
     while (!repl_is_stopping(r)) {
         struct copy c = {.repl = r, .file = -1};
         msec_t wait_ms;
 
         pthread_mutex_lock(&r->list.lock);
-        gather(&c);
+        gather(&c, a);
         wait_ms = repl_replica_waits(r) ? GATHER_MS : REPL_REST_MS;
         pthread_mutex_unlock(&r->list.lock);
         if (c.count > 0)
             copy(&c);
         else
-            (void)background_wait(&r->master->copy_thread, wait_ms);
+            (void)background_wait(&a->copy_thread, wait_ms);
     }
 }

@@ -15,17 +15,25 @@ enum {
     REPL_COPY_GROUP_MAX = 32, /* replicas that share one snapshot */
 };
 
+/* Standby nodes have threads and turns of their own, so that a slow link between the regions delays no other replica. */
+enum { AUDIENCE_LOCAL, AUDIENCE_STANDBY, AUDIENCES };
+
+struct audience {
+    struct repl *repl;
+    struct background feed_thread, copy_thread;
+    size_t ships_running; /* under list.lock: full syncs by files */
+};
+
 /* Full syncs by files. */
 struct ship {
     struct background thread;
     struct helds *helds;
-    size_t running;                                /* under list.lock */
     msec_t not_before_ms;                          /* under list.lock: after a refusal */
     atomic_uint_fast64_t copies, resumed, refused; /* begun; begun in the middle; checkpoints that could not be taken */
 };
 
 struct repl_master {
-    struct background feed_thread, copy_thread;
+    struct audience audiences[AUDIENCES];
     struct ship ship;
     struct rewind_jobs *rewind_jobs;
 
@@ -45,11 +53,19 @@ struct repl_master {
     _Atomic uint64_t output_bytes, sync_full, sync_partial_ok, sync_partial_err;
 };
 
+static inline struct audience *audience_of(const struct repl *r, const struct replica *p)
+{
+    return &r->master->audiences[p->standby ? AUDIENCE_STANDBY : AUDIENCE_LOCAL];
+}
+
 /* ---- repl_master.c ---- */
-/* Makes both threads that begin full syncs look at the list again. */
+/* Starts the threads of an audience unless they run. On the main thread. */
+void repl_audience_start(struct repl *r, int audience);
+/* Makes the threads that begin full syncs look at the list again. */
 void repl_copy_wake(struct repl *r);
 
 /* ---- repl_feed.c ---- */
+void repl_feed_run(void *audience); /* the body of feed_thread */
 void repl_feed_start(struct repl *r);
 void repl_feed_stop(struct repl *r);
 void repl_feed_close(struct repl *r);
@@ -62,6 +78,14 @@ void repl_mark(struct repl *r, struct slice text);
 bool repl_replica_waits(const struct repl *r);
 enum { REPL_REST_MS = 1000 };
 
+/* ---- repl_standby.c ---- */
+/* REPLCONF cairn-generation, with five words. */
+enum err repl_region_announced(struct repl *r, struct call *c, struct replica *p) WARN_UNUSED;
+bool repl_generation_matches(struct repl *r, const struct replica *p);
+/* Whether p is a standby node for which the disk cannot afford the log after that position. */
+bool repl_standby_costs_too_much(struct repl *r, const struct replica *p, lsn_t held_from);
+void repl_standby_tick(struct repl *r, msec_t now_ms); /* under list.lock */
+
 /* ---- repl_wait.c ---- */
 /* After an acknowledgement. Under list.lock. */
 void repl_wait_look(struct repl *r);
@@ -72,7 +96,7 @@ void repl_hold_begin(struct repl *r, struct replica *p);
 void repl_hold_update(struct repl *r);
 
 /* ---- full_sync_rdb.c ---- */
-void repl_copy_run(void *repl); /* the body of copy_thread */
+void repl_copy_run(void *audience); /* the body of copy_thread */
 /* Waits until the replica has taken enough of what it was sent; one that takes nothing for repl-timeout is closed. */
 void repl_wait_for_room(struct repl *r, struct client *client);
 /* The database that is selected in the stream at a position; -1: none yet. */

@@ -15,7 +15,7 @@ enum { LOOK_US = 200 };
 
 static bool acknowledges(const struct replica *p)
 {
-    return !p->gone && p->state == REPLICA_ONLINE && !p->no_acks;
+    return replica_counts(p) && p->state == REPLICA_ONLINE && !p->no_acks;
 }
 
 static size_t count_lagging(struct repl *r, struct repl_catch_up *state)

@@ -1,32 +1,35 @@
 /*
- * repl_feed.c - the log to the replicas: one thread reads what is written and pushes it to every replica that is online.
+ * repl_feed.c - the log to the replicas: a thread for each audience reads what is written and pushes it to those that are online.
  *
  * (1) A replica gets the bytes of the stream from where it is, each byte once, in order; local effects stay here.
  * (2) Only what the kernel has is sent, so that kill -9 never leaves a replica ahead of its primary.
  * (3) A replica that reads slowly holds at most REPL_FEED_PENDING_MAX of memory: the rest waits in the log. One that
  *     falls behind the log's beginning is closed, and comes again for a whole copy.
+ * (4) Everybody wakes the thread of the local audience, which passes that on. Each thread frees the replicas of its audience.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/words.h"
 #include "persistence/wal_reader.h"
 #include "server/client/clients.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_backup_times.h"
+#include "server/replication/state/repl_region.h"
 #include "server/replication/sync/repl_sync_hooks.h"
 
 enum { REPLICAS_MAX = 1024, PRESSED_MS = 2, IDLE_MS = 100, KEEPALIVE_MS = 1000, HEARD_MS = 2500 };
+enum { STANDBY_GATHER_MS = 5 }; /* nobody waits for a standby node, so it gets fewer and larger packets */
 
 static void on_written(void *context)
 {
     struct repl *r = context;
 
     if (atomic_load_explicit(&r->list.listed, memory_order_relaxed) > 0)
-        background_wake(&r->master->feed_thread);
+        background_wake(r->list.feed_thread);
 }
 
 /* ---- One replica ---- */
@@ -102,6 +105,15 @@ static void add_messages_before(struct repl *r, struct replica *p, struct buf *c
         add_message(chunk, SLICE_LITERAL(REPL_LOG_END), (int64_t)end);
 }
 
+static void add_log_needed(struct repl *r, struct replica *p, struct buf *chunk)
+{
+    const lsn_t needed = repl_region_log_needed(r);
+
+    if (needed != p->told_log_needed)
+        add_message(chunk, SLICE_LITERAL(REPL_LOG_NEEDED), (int64_t)needed);
+    p->told_log_needed = needed;
+}
+
 /* Sends what there is, as far as the replica takes it. Returns the milliseconds after which it needs another look. */
 static int feed(struct repl *r, struct replica *p, struct buf *chunk)
 {
@@ -112,6 +124,8 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
         buf_clear(chunk);
         if (p->unsent.size == 0)
             add_messages_before(r, p, chunk);
+        if (p->unsent.size == 0 && p->hears_log_needed)
+            add_log_needed(r, p, chunk);
         e = chunk_fill(p, repl_sync_feed_limit(r, p), chunk);
         if (p->sync.term != 0 && p->unsent.size == 0 && (e == OK || e == ERR_NOT_FOUND))
             rest_ms = repl_sync_feed(r, p, chunk);
@@ -139,17 +153,29 @@ static void replica_free(struct replica *p)
     free(p);
 }
 
-/* Takes those that have gone off the list; the others that are online into `online`. */
-static size_t collect(struct repl *r, struct replica **online)
+static bool is_local(const struct audience *a)
 {
+    return a == &a->repl->master->audiences[AUDIENCE_LOCAL];
+}
+
+/* Takes those that have gone off the list; the others that are online into `online`. */
+static size_t collect(struct audience *a, struct replica **online)
+{
+    struct repl *r = a->repl;
     struct replica **at = &r->list.replicas, *gone = NULL;
     size_t count = 0;
 
     pthread_mutex_lock(&r->list.lock);
-    r->list.feed_rounds++;
+    r->list.feed_rounds += is_local(a);
     while (*at != NULL) {
         struct replica *p = *at;
 
+        if (audience_of(r, p) != a) {
+            if (p->standby)
+                background_wake(&audience_of(r, p)->feed_thread);
+            at = &p->next;
+            continue;
+        }
         if (p->gone && !p->in_copy) {
             *at = p->next;
             p->next = gone;
@@ -175,9 +201,10 @@ static size_t collect(struct repl *r, struct replica **online)
 
 /* ---- The thread ---- */
 
-static void feed_run(void *context)
+void repl_feed_run(void *audience)
 {
-    struct repl *r = context;
+    struct audience *a = audience;
+    struct repl *r = a->repl;
     struct replica **online = xcalloc(REPLICAS_MAX, sizeof *online);
     struct buf chunk = {0};
 
@@ -185,9 +212,9 @@ static void feed_run(void *context)
         size_t count;
         int rest_ms = IDLE_MS;
 
-        if (atomic_exchange(&r->master->getack_wanted, false))
+        if (is_local(a) && atomic_exchange(&r->master->getack_wanted, false))
             repl_mark(r, REPL_GETACK);
-        count = collect(r, online);
+        count = collect(a, online);
 
         for (size_t i = 0; i < count; i++) {
             struct replica *p = online[i];
@@ -203,7 +230,9 @@ static void feed_run(void *context)
                 p->from = UINT64_MAX;
             }
         }
-        (void)background_wait(&r->master->feed_thread, atomic_load(&r->list.listed) > 0 ? rest_ms : REPL_REST_MS);
+        (void)background_wait(&a->feed_thread, atomic_load(&r->list.listed) > 0 ? rest_ms : REPL_REST_MS);
+        if (!is_local(a))
+            clock_nap_ms(STANDBY_GATHER_MS);
     }
     buf_free(&chunk);
     free(online);
@@ -212,12 +241,12 @@ static void feed_run(void *context)
 void repl_feed_start(struct repl *r)
 {
     wal_on_written(r->wal, on_written, r);
-    check(background_start(&r->master->feed_thread, "repl-feed", feed_run, r) == OK);
 }
 
 void repl_feed_stop(struct repl *r)
 {
-    background_stop(&r->master->feed_thread);
+    for (int i = 0; i < AUDIENCES; i++)
+        background_stop(&r->master->audiences[i].feed_thread);
     wal_on_written(r->wal, NULL, NULL);
 }
 
@@ -269,7 +298,7 @@ void repl_count_good(struct repl *r, msec_t now_ms)
     size_t good = 0;
 
     for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
-        good += !p->gone && p->state == REPLICA_ONLINE && now_ms - p->acked_ms < atomic_load(&r->settings.max_lag_ms) + 1000;
+        good += replica_counts(p) && p->state == REPLICA_ONLINE && now_ms - p->acked_ms < atomic_load(&r->settings.max_lag_ms) + 1000;
     atomic_store(&r->list.good, good);
 }
 
@@ -307,6 +336,7 @@ void repl_feed_tick(struct repl *r, msec_t now_ms)
 
     pthread_mutex_lock(&r->list.lock);
     repl_hold_update(r);
+    repl_standby_tick(r, now_ms);
     repl_count_good(r, now_ms);
     pthread_mutex_unlock(&r->list.lock);
     if (atomic_load(&r->list.listed) == 0) {

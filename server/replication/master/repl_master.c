@@ -16,27 +16,39 @@ void repl_master_open(struct repl *r)
 {
     r->master = xcalloc(1, sizeof *r->master);
     r->master->backlog_hold = -1;
-    r->list.feed_thread = &r->master->feed_thread;
+    for (int i = 0; i < AUDIENCES; i++)
+        r->master->audiences[i].repl = r;
+    r->list.feed_thread = &r->master->audiences[AUDIENCE_LOCAL].feed_thread;
     r->master->ship.helds = helds_open(r);
     repl_rewind_serve_open(r);
+}
+
+void repl_audience_start(struct repl *r, int audience)
+{
+    struct audience *a = &r->master->audiences[audience];
+
+    check(background_start(&a->feed_thread, audience == AUDIENCE_LOCAL ? "repl-feed" : "standby-feed", repl_feed_run, a) == OK);
+    check(background_start(&a->copy_thread, audience == AUDIENCE_LOCAL ? "repl-copy" : "standby-copy", repl_copy_run, a) == OK);
 }
 
 void repl_master_start(struct repl *r)
 {
     repl_feed_start(r);
-    check(background_start(&r->master->copy_thread, "repl-copy", repl_copy_run, r) == OK);
+    repl_audience_start(r, AUDIENCE_LOCAL);
     check(background_start(&r->master->ship.thread, "repl-ship", ship_run, r) == OK);
 }
 
 void repl_copy_wake(struct repl *r)
 {
-    background_wake(&r->master->copy_thread);
+    for (int i = 0; i < AUDIENCES; i++)
+        background_wake(&r->master->audiences[i].copy_thread);
     background_wake(&r->master->ship.thread);
 }
 
 void repl_master_stop(struct repl *r)
 {
-    background_stop(&r->master->copy_thread);
+    for (int i = 0; i < AUDIENCES; i++)
+        background_stop(&r->master->audiences[i].copy_thread);
     background_stop(&r->master->ship.thread);
     repl_rewind_serve_stop(r);
     repl_feed_stop(r);
@@ -65,12 +77,13 @@ void repl_master_add_gauges(struct repl *r)
 static void ship_lines(struct repl *r, struct buf *out)
 {
     struct ship *s = &r->master->ship;
-    size_t running, waiting = 0, checkpoints;
+    size_t running = 0, waiting = 0, checkpoints;
     uint64_t checkpoint_bytes;
 
     helds_figures(s->helds, &checkpoints, &checkpoint_bytes);
     pthread_mutex_lock(&r->list.lock);
-    running = s->running;
+    for (int i = 0; i < AUDIENCES; i++)
+        running += r->master->audiences[i].ships_running;
     for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
         waiting += !p->gone && p->state == REPLICA_WAITS && !p->in_copy;
     pthread_mutex_unlock(&r->list.lock);
@@ -91,7 +104,7 @@ void repl_master_info(struct repl *r, msec_t now, struct buf *out)
 
     pthread_mutex_lock(&r->list.lock);
     for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
-        count += !p->gone;
+        count += replica_counts(p);
     REPL_LINE(out, "connected_slaves:%zu", count);
     if (atomic_load(&r->settings.min_replicas) > 0)
         REPL_LINE(out, "min_slaves_good_slaves:%zu", atomic_load(&r->list.good));
@@ -99,7 +112,7 @@ void repl_master_info(struct repl *r, msec_t now, struct buf *out)
         char ip[REPL_IP_MAX];
         int port;
 
-        if (p->gone)
+        if (!replica_counts(p))
             continue;
         replica_address(p, ip, &port);
         REPL_LINE(out, "slave%zu:ip=%s,port=%d,state=%s,offset=%llu,lag=%lld", at++, ip, port, names[p->state],

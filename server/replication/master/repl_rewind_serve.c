@@ -30,7 +30,7 @@
 #include "server/run/replay.h"
 
 enum {
-    JOBS_MAX = 16,
+    JOBS_MAX = 16, /* for each audience */
     CHUNK_BYTES = 256 << 10,
     KEEPALIVE_MS = 250,
     LOOK_EFFECTS = 1024, /* between two looks at the clock and the connection */
@@ -64,7 +64,7 @@ struct job {
 };
 
 struct rewind_jobs { /* under list.lock */
-    struct job jobs[JOBS_MAX];
+    struct job jobs[AUDIENCES * JOBS_MAX];
     bool stopped;
 };
 
@@ -394,14 +394,14 @@ static void job_run(void *context)
     else
         refuse(r, p, err_text());
     pthread_mutex_unlock(&r->list.lock);
-    background_wake(&r->master->feed_thread);
+    background_wake(r->list.feed_thread);
 }
 
 /* Under list.lock, which a thread that is done no longer needs. */
-static struct job *free_job(struct rewind_jobs *all)
+static struct job *free_job(struct rewind_jobs *all, const struct replica *p)
 {
     for (size_t i = 0; i < JOBS_MAX && !all->stopped; i++) {
-        struct job *j = &all->jobs[i];
+        struct job *j = &all->jobs[p->standby ? JOBS_MAX + i : i];
 
         if (background_is_running(&j->thread))
             continue;
@@ -416,7 +416,7 @@ void repl_rewind_serve(struct repl *r, struct replica *p)
     struct job *j;
 
     pthread_mutex_lock(&r->list.lock);
-    j = free_job(r->master->rewind_jobs);
+    j = free_job(r->master->rewind_jobs, p);
     if (j != NULL)
         *j = (struct job){.repl = r, .replica = p, .request = p->rewind};
     if (j == NULL || background_start(&j->thread, "repl-rewind", job_run, j) != OK) {
@@ -439,7 +439,7 @@ void repl_rewind_serve_stop(struct repl *r)
     pthread_mutex_lock(&r->list.lock);
     all->stopped = true;
     pthread_mutex_unlock(&r->list.lock);
-    for (size_t i = 0; i < JOBS_MAX; i++)
+    for (size_t i = 0; i < AUDIENCES * JOBS_MAX; i++)
         background_stop(&all->jobs[i].thread);
 }
 

@@ -78,7 +78,7 @@ void repl_session_end(void *context, struct session *s)
         free(p);
     }
     pthread_mutex_unlock(&r->list.lock);
-    background_wake(&r->master->feed_thread);
+    background_wake(r->list.feed_thread);
 }
 
 bool repl_replica_waits(const struct repl *r)
@@ -120,7 +120,7 @@ static enum err acknowledge(struct repl *r, struct call *c, const struct repl_ac
     if (p->wants_ack) {
         p->wants_ack = false;
         p->state = REPLICA_ONLINE;
-        background_wake(&r->master->feed_thread);
+        background_wake(r->list.feed_thread);
     }
     repl_wait_look(r);
     pthread_mutex_unlock(&r->list.lock);
@@ -140,6 +140,7 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
         p->capa_psync2 |= slice_is(value, "psync2");
         p->capa_log_end |= slice_is(value, REPL_LOG_END);
         p->capa_log_time |= slice_is(value, REPL_LOG_TIME);
+        p->capa_log_needed |= slice_is(value, REPL_LOG_NEEDED);
         p->capa_files |= slice_is(value, COPY_CAPA);
         p->capa_format |= slice_is(value, COPY_FORMAT_CAPA);
         p->capa_format_7 |= slice_is(value, COPY_FORMAT_7_CAPA);
@@ -200,6 +201,8 @@ enum err repl_replconf(struct repl *r, struct call *c)
         return repl_dialect_answer(r, c);
     if (c->argc == 3 && slice_is(c->argv[1], REPL_USERS_OPTION))
         return repl_users_answer(c);
+    if (c->argc == 5 && slice_is(c->argv[1], REPL_GENERATION))
+        return repl_region_announced(r, c, replica_of(r, c->session));
     if (c->argc == 5 && slice_is(c->argv[1], "sync"))
         return repl_sync_announced(r, c, replica_of(r, c->session));
     for (size_t i = 1; i + 1 < c->argc; i += 2)
@@ -218,8 +221,11 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     pthread_mutex_lock(&r->list.lock);
     unlink_from(&r->list.strays, p);
     p->listed = true;
+    if (!repl_generation_matches(r, p)) /* it has just changed, and repl_region_set has not found this replica */
+        client_close(p->client);
     p->hears_log_end = p->capa_log_end;
     p->hears_log_time = p->capa_log_time;
+    p->hears_log_needed = p->capa_log_needed;
     p->state = state;
     p->from = p->sent = p->acked = from;
     p->acked_ms = clock_steady_ms();
@@ -230,7 +236,7 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     atomic_fetch_add(&r->list.listed, 1);
     repl_copy_wake(r);
     pthread_mutex_unlock(&r->list.lock);
-    background_wake(&r->master->feed_thread);
+    background_wake(r->list.feed_thread);
 }
 
 static bool can_continue(struct repl *r, struct slice id, int64_t offset, struct history *h)
@@ -291,6 +297,8 @@ enum err repl_serve_psync(struct repl *r, struct call *c)
     if (!plain_sync && !num_parse_i64(c->argv[2], &offset))
         return ERR_NOT_INTEGER;
     p = replica_of(r, s);
+    if (!repl_generation_matches(r, p))
+        return reply_error(c, "TRYAGAIN This node and the replica are in different generations of the regions");
     if (repl_sync_refuses(r, p))
         return reply_error(c, "NOTERM This shard is synchronous, and a node of the cluster can replicate it only if it supports that");
     if (p->no_keys && !p->capa_eof)
@@ -349,13 +357,13 @@ enum err repl_role(struct repl *r, struct call *c)
     (void)reply_int(c, (int64_t)wal_tail(r->wal));
     pthread_mutex_lock(&r->list.lock);
     for (struct replica *p = r->list.replicas; p != NULL; p = p->next)
-        count += !p->gone && p->state == REPLICA_ONLINE;
+        count += replica_counts(p) && p->state == REPLICA_ONLINE;
     (void)reply_array(c, count);
     for (struct replica *p = r->list.replicas; p != NULL; p = p->next) {
         char ip[REPL_IP_MAX], text[24];
         int port;
 
-        if (p->gone || p->state != REPLICA_ONLINE)
+        if (!replica_counts(p) || p->state != REPLICA_ONLINE)
             continue;
         replica_address(p, ip, &port);
         (void)reply_array(c, 3);

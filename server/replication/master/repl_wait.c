@@ -31,7 +31,7 @@ static size_t count_acked(const struct repl *r, lsn_t lsn, bool fsynced)
     size_t count = 0;
 
     for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
-        count += !p->gone && p->state == REPLICA_ONLINE && (fsynced ? p->fsynced : p->acked) >= lsn;
+        count += replica_counts(p) && p->state == REPLICA_ONLINE && (fsynced ? p->fsynced : p->acked) >= lsn;
     return count;
 }
 
@@ -161,7 +161,7 @@ enum err repl_wait(struct repl *r, struct call *c, const struct repl_wait *wante
     pthread_mutex_unlock(&r->list.lock);
     if (!enough) {
         atomic_store(&r->master->getack_wanted, true);
-        background_wake(&r->master->feed_thread);
+        background_wake(r->list.feed_thread);
     }
     if (!local_is_enough(r, wanted))
         sync_soon(r, wanted->lsn);

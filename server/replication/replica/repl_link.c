@@ -99,11 +99,13 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     WORDS_STR(request, "REPLCONF", "version", VALKEY_VERSION); /* Redis refuses it, which does no harm */
     TRY(repl_wire_ask(w, request, &line));
     if (!takes_files(w->repl)) { /* Redis ignores the capabilities that it does not know */
-        WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", REPL_LOG_END, "capa", REPL_LOG_TIME);
+        WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", REPL_LOG_END, "capa", REPL_LOG_TIME, "capa",
+                  REPL_LOG_NEEDED);
         return repl_wire_ask(w, request, &line);
     }
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa", COPY_FORMAT_7_CAPA,
-              "capa", COPY_FORMAT_8_CAPA, "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END, "capa", REPL_LOG_TIME);
+              "capa", COPY_FORMAT_8_CAPA, "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END, "capa", REPL_LOG_TIME, "capa",
+              REPL_LOG_NEEDED);
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->replica->receive, &place))
         return OK;
@@ -259,6 +261,8 @@ static enum err talk(struct repl_wire *w)
     if (e == OK)
         e = log_in(w, &request);
     if (e == OK)
+        e = repl_generation_announce(w, &request);
+    if (e == OK)
         e = introduce(w, &request);
     if (e == OK)
         e = repl_lost_ask(w, &primary);
@@ -294,6 +298,7 @@ static void link_publish(struct repl *r, int fd)
 {
     pthread_mutex_lock(&r->link.lock);
     r->replica->link_fd = fd;
+    repl_generation_on_socket(r, fd);
     pthread_mutex_unlock(&r->link.lock);
 }
 

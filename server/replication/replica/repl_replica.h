@@ -36,6 +36,8 @@ void repl_replica_info(struct repl *r, msec_t now, struct buf *out); /* only on 
 void repl_lost_info(struct repl *r, struct buf *out);
 /* In a synchronous shard: keeps the uncommitted end of the log, which a rewind would have to read. */
 void repl_lost_tick(struct repl *r);
+/* Ends the link if this node's generation has changed since the handshake, or whether it is a standby node. */
+void repl_generation_tick(struct repl *r);
 /* Ends the link of a damaged replica now and then, so that the next handshake can ask for a full sync. */
 void repl_damage_tick(struct repl *r, msec_t now_ms);
 

@@ -270,6 +270,8 @@ static enum err step(struct stream *st)
 
         if (e == ERR_NOT_FOUND)
             e = time_message(st->repl, a->words.words + q->first, q->argc);
+        if (e == ERR_NOT_FOUND)
+            e = repl_generation_message(st->repl, a->words.words + q->first, q->argc);
         if (e == ERR_NOT_FOUND && st->synchronous)
             e = repl_sync_message(w, a->words.words + q->first, q->argc);
         if (e != ERR_NOT_FOUND) {

@@ -5,6 +5,7 @@
 #define CAIRN_SERVER_REPLICATION_REPLICA_REPLICA_PRIV_H
 
 #include "base/background.h"
+#include "cluster/region/region.h"
 #include "persistence/lost_writes.h"
 #include "server/replication/replica/repl_replica.h"
 #include "server/replication/replica/replica_lag.h"
@@ -39,6 +40,7 @@ struct repl_replica {
     struct replica_lag lag;
     bool has_heard_log_end; /* in the present stream */
     bool master_is_replica;
+    struct region_status link_region; /* when link_fd was opened; only the link thread writes it */
 
     /* The link thread's */
     struct copy_peer peer; /* after repl_peer_check */
@@ -65,6 +67,14 @@ static inline size_t repl_apply_threads(struct repl *r)
 
     return wanted > 0 ? (size_t)wanted : r->replica->cores_lanes;
 }
+
+/* ---- repl_generation.c ---- */
+/* Under link.lock, before the socket connects. */
+void repl_generation_on_socket(struct repl *r, int fd);
+/* The first step after logging in. An error: the master belongs to another generation. */
+enum err repl_generation_announce(struct repl_wire *w, struct buf *request) WARN_UNUSED;
+/* Takes REPL_LOG_NEEDED from the stream. ERR_NOT_FOUND: the words are something else. */
+enum err repl_generation_message(struct repl *r, const struct slice *argv, size_t argc) WARN_UNUSED;
 
 /* ---- repl_peer.c ---- */
 /* Before anything is taken from the server or promised to it. An error: it must not be followed. */

@@ -81,6 +81,7 @@ struct repl {
     struct repl_ledger *ledger;
     struct repl_backup_times *backup_times;
     struct repl_marks *marks;
+    struct repl_region *region;
     struct repl_verify *verify;
 
     /* Each of these is private to one layer above. */

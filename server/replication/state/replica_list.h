@@ -58,7 +58,7 @@ struct replica {
     lsn_t acked, fsynced;
     msec_t acked_ms;
     struct repl_condition condition; /* from its last acknowledgement */
-    bool capa_log_end, capa_log_time;
+    bool capa_log_end, capa_log_time, capa_log_needed;
     bool standby;               /* it is in the standby region. Set by the first words of its handshake, and constant after PSYNC */
     uint64_t region_generation; /* likewise; 0 if it has named none */
     struct sync_feed sync;
@@ -70,10 +70,10 @@ struct replica {
     /* Feed thread only, once ONLINE */
     lsn_t from;         /* set before it becomes ONLINE: what it has */
     bool hears_log_end; /* capa_log_end at the time of PSYNC */
-    bool hears_log_time;
+    bool hears_log_time, hears_log_needed;
     msec_t sent_time_ms; /* of the last frame */
     bool has_begun;
-    lsn_t told_log_end;
+    lsn_t told_log_end, told_log_needed;
     struct wal_reader *reader;
     lsn_t sent;
     struct slice unsent; /* the rest of the frame that ends at `sent`; borrowed from the reader */
@@ -91,13 +91,19 @@ struct replica_list {
     atomic_size_t good;   /* those that are online and have acknowledged recently */
 };
 
+/* Whether the replica is shown to clients, counts as a copy, and may be waited for. Under list.lock. */
+static inline bool replica_counts(const struct replica *p)
+{
+    return !p->gone && !p->standby;
+}
+
 /* Ip and port under which clients reach a replica. Under list.lock. */
 void replica_address(const struct replica *p, char ip[REPL_IP_MAX], int *port);
 
 /* Closes the connections of all replicas, so that they come again and hear of the present history. */
 void repl_drop_replicas(struct repl *r);
 
-/* Replicas that are connected now. */
+/* Replicas that are connected now, including standby nodes. */
 size_t repl_replica_count(struct repl *r);
 
 #endif

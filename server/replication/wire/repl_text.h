@@ -49,6 +49,12 @@ uint64_t repl_text_keys(struct slice info);
 /* Likewise "REPLCONF cairn-log-time <Unix ms>", which gives the time of the frames that follow. */
 #define REPL_LOG_TIME "cairn-log-time"
 
+/* "REPLCONF cairn-generation <number> standby 0|1", in the handshake of a node that has a region. */
+#define REPL_GENERATION "cairn-generation"
+
+/* A capability, and the message "REPLCONF cairn-log-needed <offset>" between frames (repl_region.h). That is never logged. */
+#define REPL_LOG_NEEDED "cairn-log-needed"
+
 /* What a replica says about itself. */
 struct repl_condition {
     bool is_known;      /* Redis and older versions say nothing */
