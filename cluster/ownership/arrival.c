@@ -28,9 +28,12 @@ void arrival_set(struct cluster *c, slot_t slot, bool arriving)
 
 void arrival_begin(struct cluster *c, const slot_t *slots, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
-        if (c->owner[slots[i]] != c->myself)
-            arrival_set(c, slots[i], true);
+    for (size_t i = 0; i < count; i++) {
+        if (c->owner[slots[i]] == c->myself)
+            continue;
+        slots_set_importing(c, slots[i], NULL); /* the keys that arrive are not served, even after ASKING */
+        arrival_set(c, slots[i], true);
+    }
 }
 
 /* It may be an open claim: who takes over asks a majority. There is no doubt about a slot that the ledger names. */

@@ -48,8 +48,8 @@ static enum handover_problem slot_problem(const struct cluster *core, const stru
 
     if (!is(core->owner[slot], h->source) || state == LEDGER_LEAVING || state == LEDGER_TAKEN)
         return HANDOVER_NOT_SOURCES;
-    /* redis-cli sends SETSLOT IMPORTING to the target before the SETSLOT MIGRATING that starts a synchronous move. */
-    if (core->migrating[slot] != NULL || (core->importing[slot] != NULL && !h->synchronous))
+    /* Where SETSLOT MIGRATING starts an atomic move, redis-cli has sent SETSLOT IMPORTING to the target before. */
+    if (core->migrating[slot] != NULL || (core->importing[slot] != NULL && !h->synchronous && core->standby_count == 0))
         return HANDOVER_OPEN;
     if (bit_get(core->dropping, slot) || bit_get(core->ownership->arriving, slot))
         return HANDOVER_DROPPING;

@@ -203,6 +203,12 @@ void update_joined_shard(struct cluster *c, struct node *n)
     role_follow(c, n);
 }
 
+/* With a standby region, SETSLOT MIGRATING moves the whole slot. redis-cli then expects its source to be a master without these keys. */
+static bool follows_last_slot(const struct cluster *c)
+{
+    return c->config.allow_replica_migration && c->standby_count == 0;
+}
+
 /* After a claim took slots of my master (or mine): whom do I follow now? NULL: nobody else. */
 static struct node *new_master(const struct cluster *c, const struct claim *claim)
 {
@@ -214,7 +220,7 @@ static struct node *new_master(const struct cluster *c, const struct claim *clai
         return NULL;
     if ((heir = heir_of(c, claim->my_master)) != NULL)
         return heir;
-    if (keeps_keys(c) || (!c->config.allow_replica_migration && claim->claimed != claim->taken))
+    if (keeps_keys(c) || (!follows_last_slot(c) && claim->claimed != claim->taken))
         return NULL;
     return claim->s;
 }

@@ -50,8 +50,8 @@ enum err moves_cancel(struct moves *m, struct call *c);
 enum err moves_sync(struct moves *m, struct call *c);
 
 /*
- * CLUSTER SETSLOT slot MIGRATING node. If both shards are synchronous, it moves the whole slot and replies when that is over.
- * ERR_NOT_FOUND: nothing was done or replied, and the command is the core's.
+ * CLUSTER SETSLOT slot MIGRATING node. If both shards are synchronous, or there is a standby region, it moves the whole slot and replies
+ * when that is over. ERR_NOT_FOUND: nothing was done or replied, and the command is the core's.
  */
 enum err moves_setslot(struct moves *m, struct call *c) WARN_UNUSED;
 

@@ -1,7 +1,9 @@
 /*
- * move_setslot.c - CLUSTER SETSLOT MIGRATING between two synchronous shards: a job for the whole slot, whose end the reply waits for.
+ * move_setslot.c - CLUSTER SETSLOT MIGRATING between two synchronous shards or with a standby region: a job for the whole slot, whose end
+ * the reply waits for.
  *
  * Moving single keys is unsafe there: a crash between RESTORE and DEL leaves a copy, which comes back after a client has deleted the key.
+ * And standby shards that lag by different amounts have no consistent state of a slot that is split between them.
  * redis-cli needs no change. After the reply it finds no keys to migrate, and its SETSLOT NODE confirms what the nodes know already.
  */
 #include <stdio.h>
@@ -12,6 +14,7 @@
 #include "server/cluster/cluster_service.h"
 #include "server/migration/move_priv.h"
 #include "server/node/node.h"
+#include "server/replication/state/repl_region.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
 
@@ -68,12 +71,13 @@ static enum err await_drop(struct moves *m, slot_t slot, era_t era)
 {
     struct copies k = {.slot = slot};
 
-    TRY(moves_commit(m, era, moves_commit_ms(m)));
+    if (moves_synchronous(m))
+        TRY(moves_commit(m, era, moves_commit_ms(m)));
     for (;;) {
         cluster_service_read(m->service, read_copies, &k);
         if (!k.left)
             return OK;
-        if (moves_stopping(m) || moves_era(m) != era)
+        if (moves_stopping(m) || moves_era(m) != era || node_is_replica(m->node))
             return err_set(ERR_CLOSED, "this node has stopped leading its shard");
         clock_nap_ms(LOOK_MS);
     }
@@ -95,22 +99,26 @@ static enum err move_slot(struct moves *m, struct call *c, struct move *take_job
 
 enum err moves_setslot(struct moves *m, struct call *c)
 {
+    const bool has_standby = repl_region(node_replication(m->node)).standby_nodes > 0;
     uint8_t bits[SLOTS / 8] = {0};
     struct move *v;
     int64_t slot;
     enum err e;
 
-    if (!moves_synchronous(m) || c->argc != 5 || !slice_is(c->argv[3], "migrating") || !num_parse_i64(c->argv[2], &slot) || slot < 0 ||
+    if (!moves_synchronous(m) && !has_standby)
+        return ERR_NOT_FOUND;
+    if (c->argc != 5 || !slice_is(c->argv[3], "migrating") || !num_parse_i64(c->argv[2], &slot) || slot < 0 ||
         slot >= SLOTS || moves_has_slot(m, (slot_t)slot) || !may_begin(m, (slot_t)slot, c->argv[4]))
         return ERR_NOT_FOUND;
     if (c->session->in_exec) /* EXEC holds the cluster service's lock, which the job needs */
-        return reply_error(c, "ERR SETSLOT MIGRATING is not allowed inside a transaction on a synchronous shard");
+        return reply_error(c, "ERR SETSLOT MIGRATING is not allowed inside a transaction %s",
+                           has_standby ? "while there is a standby region" : "on a synchronous shard");
     bits[slot / 8] = (uint8_t)(1u << slot % 8);
     v = move_of_slots(m, bits, false);
     e = move_aim(m, c, c->argv[4], v);
     if (e == OK && depart_probe(v) != OK)
         e = reply_error(c, "ERR %s", err_text());
-    if (e == OK && v->synchronous)
+    if (e == OK && (v->synchronous || has_standby))
         return move_slot(m, c, v);
     move_free(v);
     return e == OK ? ERR_NOT_FOUND : e;
