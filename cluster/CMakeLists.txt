@@ -66,6 +66,9 @@ room(cluster
         region/activation.c
         region/adoption.c
         region/coverage.c
+        region/holder.c
+        region/holdings.c
+        region/release.c
         region/region_step.c
         region/standby.c
         sync/ledger_map.c

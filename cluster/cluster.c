@@ -32,6 +32,7 @@
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/inherit.h"
 #include "cluster/placement/spread.h"
+#include "cluster/region/holder.h"
 #include "cluster/region/region_step.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/ledger_rules.h"
@@ -416,6 +417,7 @@ static void handle(struct cluster *c, const struct cluster_event *event)
     case CLUSTER_EVENT_STAYING:
         for (size_t i = 0; i < event->slot_count; i++)
             slots_set_departing(c, event->slots[i], event->type == CLUSTER_EVENT_DEPARTING);
+        holder_on_offer(c, event->slots, event->slot_count);
         break;
     case CLUSTER_EVENT_LEDGER:
         ledger_on_event(c, event->ledger);

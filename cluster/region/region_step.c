@@ -8,10 +8,10 @@
 
 #include "base/alloc.h"
 #include "cluster/bus/message.h"
-#include "cluster/failover/failover_state.h"
 #include "cluster/model/action.h"
 #include "cluster/region/adoption.h"
 #include "cluster/region/coverage.h"
+#include "cluster/region/holder.h"
 #include "cluster/region/standby.h"
 
 struct region_state *region_state_new(const struct cluster_options *options)
@@ -24,6 +24,7 @@ struct region_state *region_state_new(const struct cluster_options *options)
 
 void region_state_free(struct region_state *r)
 {
+    free(r->holdings);
     activation_fini(&r->activation);
     free(r);
 }
@@ -58,8 +59,8 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
 
 void region_on_event(struct cluster *c, const struct region_event *event)
 {
-    (void)c;
-    (void)event;
+    if (event->holdings != NULL)
+        holder_on_event(c, event->holdings);
 }
 
 bool region_accepts(const struct cluster *c, const struct codec_header *h)
@@ -79,7 +80,8 @@ void region_on_header(struct cluster *c, struct node *sender, const struct codec
 
 void region_on_message(struct cluster *c, struct node *sender, const struct link *l, const struct codec_region *message)
 {
-    (void)l;
+    if (message->kind == REGION_MESSAGE_HOLDINGS)
+        holder_on_message(c, sender, l->id, message->bytes);
     if (message->kind == REGION_MESSAGE_ACTIVATION)
         adoption_on_message(c, sender, message->bytes);
     if (sender->generation != c->generation)
@@ -89,6 +91,7 @@ void region_on_message(struct cluster *c, struct node *sender, const struct link
 void region_on_generation(struct cluster *c)
 {
     c->yielded = c->region->pinned = false;
+    holder_on_generation(c);
     c->region->move_at = 0;
 }
 
@@ -102,11 +105,13 @@ void region_run(struct cluster *c, enum cluster_event_type type)
         standby_review(c, type == CLUSTER_EVENT_START || type == CLUSTER_EVENT_CONFIG);
     if (type == CLUSTER_EVENT_TICK)
         coverage_tick(c);
+    holder_run(c, type);
 }
 
 void region_send(struct cluster *c)
 {
     adoption_send(c);
+    holder_send(c);
 }
 
 /* ---- The driver ---- */
@@ -155,5 +160,5 @@ void region_report(struct cluster *c)
 
 void region_held_slots(const struct cluster *c, uint8_t out[SLOT_BYTES])
 {
-    memset(out, c->failover->changed_shard ? 0 : UINT8_MAX, SLOT_BYTES);
+    holder_readable_slots(c, out);
 }
