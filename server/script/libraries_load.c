@@ -62,6 +62,17 @@ enum err libraries_stage(struct node *n, const struct library_set *set)
     return set == NULL || stays_empty(n, set) ? empty_stage(node_store(n), false) : libraries_save(n, STAGED_ROW, set, true);
 }
 
+enum err libraries_recall_stage(struct node *n, struct library_set **out)
+{
+    struct store_value value = {0};
+    enum err e = store_meta_get(node_store(n), STAGED_ROW, &value);
+
+    if (e == OK && value.bytes.size > RDB_FOOTER_BYTES)
+        e = libraries_parse(n, slice_of(value.bytes.data + 1, value.bytes.size - 1), out);
+    store_value_free(&value);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 enum err libraries_commit_stage(struct store *store)
 {
     return empty_stage(store, true);

@@ -54,6 +54,9 @@ enum err libraries_stage(struct node *n, const struct library_set *set) WARN_UNU
 enum err libraries_commit_stage(struct store *store) WARN_UNUSED;
 void libraries_adopt(struct node *n, struct library_set *take_set, bool confirmed);
 
+/* Compiles what libraries_stage has saved. *out stays untouched if the present libraries are to be kept. */
+enum err libraries_recall_stage(struct node *n, struct library_set **out) WARN_UNUSED;
+
 /* Whether a crash may have kept the last change out of the log. A master logs it again, and a replica needs a full sync. */
 bool libraries_are_unconfirmed(struct node *n);
 

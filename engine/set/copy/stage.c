@@ -120,14 +120,31 @@ static void spaces_swap(struct set *s)
 }
 
 /* All slots are locked. */
-static enum err commit(struct set *s, const char *id, lsn_t lsn, set_stage_reset *reset, void *context)
+static enum err persist(struct set *s, lsn_t lsn)
 {
     (void)set_space_make(s, SET_DATABASES_MAX); /* database 0 always has a family */
     for (unsigned db = SET_DATABASES_MAX; db < DATABASES_ALL; db++)
         if (set_space(s, db) != NULL)
             TRY(space_seal(s, set_space(s, db), lsn));
     TRY(writer_flush(s));
-    TRY(store_fatal_error(s->store));
+    return store_fatal_error(s->store);
+}
+
+enum err set_stage_save(struct set *s, lsn_t lsn)
+{
+    enum err e;
+
+    TRY(set_drain(s));
+    set_stop_world(s);
+    e = persist(s, lsn);
+    set_go_on(s);
+    return e;
+}
+
+/* All slots are locked. */
+static enum err commit(struct set *s, const char *id, lsn_t lsn, set_stage_reset *reset, void *context)
+{
+    TRY(persist(s, lsn));
     /* From here on only forwards: the next start would do the same. A row whose write has failed may still reach the disk. */
     writer_check(decide(s, id, lsn));
     writer_check(reset(context));
@@ -161,6 +178,19 @@ enum err set_stage_commit(struct set *s, const char *id, lsn_t lsn, set_stage_re
 }
 
 /* ---- At a start ---- */
+
+enum err set_stage_recall(struct set *s)
+{
+    if (store_family(s->store, set_uid(s, SET_DATABASES_MAX)) == NULL)
+        return err_set(ERR_NOT_FOUND, "the saved full sync is gone");
+    for (unsigned db = SET_DATABASES_MAX; db < DATABASES_ALL; db++) {
+        if (set_space(s, db) != NULL || store_family(s->store, set_uid(s, db)) == NULL)
+            continue;
+        (void)set_space_make(s, db);
+        TRY(counts_load(s, db));
+    }
+    return OK;
+}
 
 enum err set_stage_pending(struct store *store, bool *pending, char id[STAGE_ID_BYTES + 1], lsn_t *lsn)
 {
