@@ -250,9 +250,11 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         slot_drop_add(s->drop, a->slot);
         break;
     case CLUSTER_FLUSH_DATA:
+        cluster_holdings_forget(s);
         flush_data(s);
         break;
     case CLUSTER_LEFT:
+        cluster_holdings_forget(s);
         history_end(s);
         break;
     case CLUSTER_LOSS_ACCEPTED:
@@ -282,6 +284,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         break;
     case CLUSTER_PROMOTE:
         promote(s);
+        cluster_holdings_mark(s);
         break;
     case CLUSTER_OFFSET_WANTED: /* the report before the next event has it; an in-sync replica is there before it is told */
         break;

@@ -85,7 +85,9 @@ static struct cluster_actions step_core(struct cluster_service *s, const struct 
     s->stepping = false;
     pthread_mutex_unlock(&s->core_lock);
     save_ledger(s, &todo);
+    cluster_holdings_mark(s);
     cluster_obey(s, &todo);
+    cluster_holdings_answer(s);
     if (s->observer != NULL)
         s->observer(s->observer_context, s->core);
     return todo;
@@ -126,6 +128,14 @@ static void report_open(struct cluster_service *s)
     buf_free(&text);
 }
 
+static void report_holdings(struct cluster_service *s)
+{
+    const struct region_event *news = cluster_holdings_news(s);
+
+    if (news != NULL)
+        (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REGION, .region = news});
+}
+
 /*
  * Under lock: tells the core where this node's data stands. On a replica before everything else that happens, so that
  * the core decides on what is true now: a vote that comes while a full copy begins must not elect this node.
@@ -134,6 +144,7 @@ static void report(struct cluster_service *s)
 {
     struct cluster_replication r;
 
+    report_holdings(s);
     if (node_is_replica(s->node)) {
         report_open(s); /* first: keys that MIGRATE has brought are no sign of a claim */
         report_arriving(s);
@@ -274,6 +285,15 @@ void cluster_service_on_event(void *context, const struct cluster_event *event)
     redirect_blocked(context);
     if (atomic_exchange(&((struct cluster_service *)context)->look_again, false)) /* who subscribed by the map before */
         cluster_obey_subscribers(context);
+}
+
+void cluster_service_report(void *context)
+{
+    struct cluster_service *s = context;
+
+    pthread_mutex_lock(&s->lock);
+    report(s);
+    pthread_mutex_unlock(&s->lock);
 }
 
 void cluster_service_on_held(void *context)

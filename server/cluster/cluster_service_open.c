@@ -207,6 +207,7 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
     atomic_init(&s->writes_until_ms, INT64_MAX);
     s->board = map_board_new();
     init_lock(s);
+    cluster_holdings_open(s);
     for (unsigned db = 1; db < node_databases(s->node) && node_is_cluster(s->node) && e == OK; db++)
         if (set_keys(node_set(s->node), db) > 0)
             e = err_set(ERR_INVALID,
@@ -264,6 +265,7 @@ void cluster_service_close(struct cluster_service *s)
     pthread_mutex_destroy(&s->core_lock);
     pthread_mutex_destroy(&s->region_lock);
     free(s->put_off);
+    free(s->holdings);
     free(s->dir);
     free(s->config_file);
     free(s);

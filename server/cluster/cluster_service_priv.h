@@ -17,6 +17,7 @@ struct cluster_service {
     struct map_board *board;
     struct slot_drop *drop;
     struct write_hold *hold;
+    struct cluster_holdings *holdings;
     struct cluster_migration migration;
     cluster_service_reader *observer; /* may be NULL */
     void *observer_context;
@@ -63,9 +64,18 @@ void cluster_obey_publish(struct cluster_service *s);                 /* the rou
 void cluster_obey_subscribers(struct cluster_service *s);
 bool cluster_obey_is_elsewhere(void *map_of_now, slot_t slot);
 
+/* ---- cluster_holdings.c; under lock ---- */
+
+void cluster_holdings_open(struct cluster_service *s);
+const struct region_event *cluster_holdings_news(struct cluster_service *s); /* for the next step; NULL if there is none */
+void cluster_holdings_mark(struct cluster_service *s);                       /* before the actions of a step, and after a promotion */
+void cluster_holdings_answer(struct cluster_service *s);                     /* after the actions */
+void cluster_holdings_forget(struct cluster_service *s);
+
 /* ---- cluster_service.c; the context is the service ---- */
 
 void cluster_service_on_event(void *context, const struct cluster_event *event); /* from the bus */
 void cluster_service_on_held(void *context);                                     /* from write_hold.h */
+void cluster_service_report(void *context);                                      /* tells the core where the data stands */
 
 #endif

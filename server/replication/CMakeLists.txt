@@ -3,15 +3,18 @@ room(server_replication
         wire/dialect_span.c
         wire/full_sync_frame.c
         wire/full_sync_note.c
+        wire/holdings_file.c
         wire/repl_text.c
         wire/repl_wire.c
         wire/rewind_keys.c
         wire/rewind_message.c
         wire/slot_command.c
         state/copy_rules.c
+        state/holdings_recovery.c
         state/repl_copy_state.c
         state/repl_dialect.c
         state/repl_backup_times.c
+        state/repl_holdings.c
         state/repl_ledger.c
         state/repl_region.c
         state/repl_slot_marks.c
@@ -58,6 +61,7 @@ room(server_replication
         replica/repl_lost_writes.c
         replica/repl_peer.c
         replica/repl_ready.c
+        replica/repl_release.c
         replica/repl_replica.c
         replica/repl_rewind.c
         replica/repl_stream.c

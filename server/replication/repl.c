@@ -15,6 +15,7 @@
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/state/repl_backup_times.h"
+#include "server/replication/state/repl_holdings.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_region.h"
 #include "server/replication/state/repl_users.h"
@@ -163,6 +164,7 @@ static void tick(void *context, msec_t now_ms)
     repl_lost_tick(r);
     repl_generation_tick(r);
     repl_region_tick(r);
+    repl_holdings_tick(r);
     repl_verify_tick(r, now_ms);
 }
 
@@ -216,6 +218,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     repl_dialect_open(r);
     repl_verify_open(r);
     repl_ledger_open(r);
+    repl_holdings_open(r);
     repl_backup_times_open(r);
     repl_users_open(r);
     repl_copy_open(r);
@@ -228,6 +231,8 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     if (e == OK)
         e = repl_sync_open(r);
     if (e == OK)
+        e = repl_holdings_load(r);
+    if (e == OK && !repl_holdings_prepared(r, NULL))
         e = set_stage_clear(node_set(n)); /* what a copy left that a crash has cut in two */
     if (e != OK) {
         repl_close(r);
@@ -258,6 +263,7 @@ void repl_stop(struct repl *r)
     r->started = false;
     atomic_store(&r->stopping, true);
     repl_link_stop(r);
+    repl_holdings_stop(r);
     repl_sync_stop(r);
     repl_master_stop(r);
 }
@@ -271,6 +277,7 @@ void repl_close(struct repl *r)
     repl_sync_close(r);
     repl_verify_close(r);
     repl_ledger_close(r);
+    repl_holdings_close(r);
     repl_backup_times_close(r);
     repl_marks_close(r);
     repl_copy_close(r);

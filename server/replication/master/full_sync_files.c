@@ -28,6 +28,7 @@
 #include "server/client/clients.h"
 #include "server/replication/master/full_sync_checkpoint.h"
 #include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_holdings.h"
 #include "server/replication/state/repl_slot_marks.h"
 #include "server/replication/sync/repl_sync_hooks.h"
 #include "server/script/library.h"
@@ -144,16 +145,19 @@ static void announce(struct job *j)
 {
     struct repl *r = j->repl;
     struct replica *p = j->replica;
-    char text[160];
-    int n = snprintf(text, sizeof text, "+FULLRESYNC %s %llu\r\n$FILES:%s\r\n", j->held->replid,
-                     (unsigned long long)j->held->lsn, j->held->id);
+    struct buf text = {0};
 
+    buf_append_format(&text, "+FULLRESYNC %s %llu\r\n", j->held->replid, (unsigned long long)j->held->lsn);
+    if (p->capa_holdings)
+        buf_append_slice(&text, buf_slice(&j->held->holdings));
+    buf_append_format(&text, "$FILES:%s\r\n", j->held->id);
     pthread_mutex_lock(&r->list.lock); /* no more newlines from here on */
     p->state = REPLICA_COPIES;
     p->from = p->sent = p->acked = j->held->lsn;
     repl_hold_begin(r, p);
     pthread_mutex_unlock(&r->list.lock);
-    client_push(p->client, slice_of(text, (size_t)n));
+    client_push(p->client, buf_slice(&text));
+    buf_free(&text);
 }
 
 static enum err ship_files(struct job *j, const struct copy_place *told)
@@ -227,10 +231,18 @@ static void refuse(struct job *j, enum err e)
     pthread_mutex_unlock(&r->list.lock);
 }
 
+/* A standby node may need a slot that has just arrived, so it gets an earlier checkpoint only to resume a transfer. */
+static lsn_t least_position(const struct job *j, const struct copy_place *told)
+{
+    const lsn_t marked = j->replica->standby && told->id[0] == '\0' ? repl_holdings_position(j->repl) : 0;
+
+    return marked > j->replica->sync.copy_least ? marked : j->replica->sync.copy_least;
+}
+
 /* An older replica takes the function libraries from the stream, where only a master can put them. */
 static enum err take_checkpoint(struct job *j, const struct copy_place *told)
 {
-    TRY(held_get(j->repl->master->ship.helds, told, j->replica->sync.copy_least, &j->held));
+    TRY(held_get(j->repl->master->ship.helds, told, least_position(j, told), &j->held));
     if (!j->replica->capa_libraries)
         libraries_announce(j->repl->node);
     if (j->replica->capa_libraries || j->held->libraries.size == 0 || !node_is_replica(j->repl->node))

@@ -26,6 +26,7 @@
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
 #include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_holdings.h"
 #include "server/replication/state/repl_slot_marks.h"
 #include "server/replication/sync/repl_sync_hooks.h"
 #include "server/script/library.h"
@@ -187,10 +188,16 @@ static void announce(struct copy *c, const struct history *h, lsn_t lsn)
 {
     char text[128];
     int n = snprintf(text, sizeof text, "+FULLRESYNC %s %llu\r\n", h->replid, (unsigned long long)lsn);
+    struct buf holdings = {0};
 
-    for (size_t i = 0; i < c->count; i++)
+    repl_holdings_describe(c->repl, lsn, &holdings);
+    for (size_t i = 0; i < c->count; i++) {
         if (!c->group[i]->no_acks)
             client_push(c->group[i]->client, slice_of(text, (size_t)n));
+        if (c->group[i]->capa_holdings && holdings.size > 0)
+            client_push(c->group[i]->client, buf_slice(&holdings));
+    }
+    buf_free(&holdings);
 }
 
 static void states_set(struct copy *c, lsn_t lsn)

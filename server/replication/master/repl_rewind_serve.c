@@ -20,6 +20,7 @@
 #include "server/conf/config.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_copy_state.h"
+#include "server/replication/state/repl_holdings.h"
 #include "server/replication/state/repl_slot_marks.h"
 #include "server/replication/state/repl_tail_sum.h"
 #include "server/replication/state/rewind_log.h"
@@ -251,7 +252,10 @@ static enum err send_begin(struct job *j, const struct history *h)
     repl_hold_begin(r, p);
     pthread_mutex_unlock(&r->list.lock);
     j->announced = true;
-    buf_append_format(&j->out, "+FULLRESYNC %s %llu\r\n" REWIND_LINE "\r\n", h->replid, (unsigned long long)j->lsn);
+    buf_append_format(&j->out, "+FULLRESYNC %s %llu\r\n", h->replid, (unsigned long long)j->lsn);
+    if (p->capa_holdings)
+        repl_holdings_describe(r, j->lsn, &j->out);
+    buf_append_str(&j->out, REWIND_LINE "\r\n");
     TRY(put(j, &(struct rewind_message){.kind = REWIND_BEGIN,
                                         .begin = {.branch = j->request->branch,
                                                   .format = store_format_of_values(node_store(r->node)),

@@ -19,6 +19,7 @@
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_copy_state.h"
+#include "server/replication/state/repl_holdings.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_tail_sum.h"
 #include "server/replication/state/repl_users.h"
@@ -146,6 +147,7 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
         p->capa_format_7 |= slice_is(value, COPY_FORMAT_7_CAPA);
         p->capa_format_8 |= slice_is(value, COPY_FORMAT_8_CAPA);
         p->capa_libraries |= slice_is(value, COPY_LIBRARIES_CAPA);
+        p->capa_holdings |= slice_is(value, HOLDINGS_CAPA);
     } else if (slice_is(name, COPY_PLACE)) {
         return copy_place_parse(value, &p->place) == OK ? OK : ERR_SYNTAX;
     } else if (slice_is(name, "listening-port") || slice_is(name, "rdb-only")) {

@@ -4,6 +4,7 @@
  *   "$<length>\r\n" bytes                        or        "$EOF:<mark>\r\n" bytes mark
  *   "$FILES:<id>\r\n" frames: full_sync_receive.c fills the stage, the rest is the same
  *   "$REWIND\r\n" messages: repl_rewind.c fills the stage; the function libraries stay
+ * In a cluster with regions, the holdings of the copy come first (holdings_file.h).
  *
  * (1) The old data is served, and is what a restart finds, until the new set is whole and durable; then both the data and the
  *     log change in one step (engine/set/copy/stage.h).
@@ -25,6 +26,7 @@
 #include "server/conf/config.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/replica/full_sync_receive.h"
+#include "server/replication/replica/repl_release.h"
 #include "server/replication/replica/repl_rewind.h"
 #include "server/replication/replica/replica_priv.h"
 #include "server/replication/wire/rewind_message.h"
@@ -57,6 +59,7 @@ struct load {
     bool libraries_refused;
     struct rdb_left_out left_out;
     struct slot_imports imports; /* that a Redis or Valkey master is running */
+    struct staged_copy staged;
 };
 
 static enum err pull(void *context, uint8_t *out, size_t room, size_t *got)
@@ -145,16 +148,27 @@ static enum err progress(void *context, uint64_t keys, uint64_t bytes)
     return repl_wire_send(l->wire, SLICE_LITERAL("\n"));
 }
 
-/* The first line behind +FULLRESYNC; empty ones come while the primary prepares. */
+/* Empty lines come while the master prepares. */
+static enum err next_line(struct load *l, struct slice *line)
+{
+    do
+        TRY(repl_wire_line(l->wire, line));
+    while (line->size == 0);
+    return OK;
+}
+
+/* Reads the lines that follow +FULLRESYNC. */
 static enum err framing(struct load *l)
 {
     struct repl *r = l->wire->repl;
     struct slice line;
     int64_t length;
 
-    do
-        TRY(repl_wire_line(l->wire, &line));
-    while (line.size == 0);
+    TRY(next_line(l, &line));
+    if (slice_skip(&line, HOLDINGS_LINE)) {
+        TRY(repl_release_read(l->wire, line, &l->staged.at.holdings));
+        TRY(next_line(l, &line));
+    }
     atomic_store(&r->replica->copy_bytes, 0);
     atomic_store(&r->replica->copy_total, -1);
     if (line.size == 5 + MARK_BYTES && memcmp(line.data, "$EOF:", 5) == 0) {
@@ -315,41 +329,90 @@ static void take_the_rest(struct load *l)
         repl_unapplied_note(r, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("a library of the master does not load here"));
 }
 
+static enum err commit_stage(void *context)
+{
+    struct load *l = context;
+
+    return set_stage_commit(node_set(l->wire->repl->node), l->replid, l->lsn, on_decided, l);
+}
+
+static enum err put_in_place(struct load *l, msec_t began_ms)
+{
+    struct repl *r = l->wire->repl;
+
+    TRY(repl_release_copy(l->wire, &l->staged));
+    TRY(repl_holdings_switch(r, &l->staged, commit_stage, l));
+    repl_rewind_committed(r, l->by_rewind);
+    if (!l->by_rewind)
+        take_the_rest(l);
+    notify_clients(r->node);
+    if (!l->by_rewind)
+        log_event(LOG_NOTICE, "primary_copy_in_place offset=%llu ms=%lld", (unsigned long long)l->lsn,
+                  (long long)(clock_steady_ms() - began_ms));
+    return OK;
+}
+
+void repl_load_discard(struct repl *r)
+{
+    if (repl_holdings_cancel(r) != OK || set_stage_clear(node_set(r->node)) != OK)
+        log_event(LOG_WARNING, "primary_copy_left_behind error=\"%s\"", err_text());
+}
+
+/* Returns e. After a failure the stage is cleared, unless it has a prepared copy that is still usable. */
+static enum err load_end(struct load *l, enum err e, bool is_usable)
+{
+    char text[512];
+
+    buf_free(&l->libraries);
+    libraries_unref(l->compiled);
+    slot_imports_fini(&l->imports);
+    if (e == OK || (is_usable && repl_holdings_prepared(l->wire->repl, NULL)))
+        return e;
+    snprintf(text, sizeof text, "%s", err_text());
+    repl_load_discard(l->wire->repl);
+    return err_set(e, "%s", text);
+}
+
 enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn)
 {
     struct load l = {.wire = w, .replid = replid, .lsn = lsn, .selected = -1, .told_ms = clock_steady_ms(),
-                     .left_out = {.dir = node_dir(w->repl->node), .name = "full-sync-unknown.txt"}};
-    struct set *set = node_set(w->repl->node);
+                     .left_out = {.dir = node_dir(w->repl->node), .name = "full-sync-unknown.txt"}, .staged.at.position = lsn};
     msec_t began = l.told_ms;
-    char text[512];
     enum err e;
 
-    TRY(set_stage_clear(set));
+    TRY(set_stage_clear(node_set(w->repl->node)));
     e = fill_stage(&l);
+    memcpy(l.staged.at.replid, replid, HISTORY_ID_BYTES);
+    l.staged.is_rewind = l.by_rewind;
     if (e == OK)
         e = stage_libraries(&l);
     if (e == OK)
         e = selected_save(&l);
     if (e == OK)
-        e = set_stage_commit(set, replid, lsn, on_decided, &l);
-    if (e == OK)
-        repl_rewind_committed(w->repl, l.by_rewind);
-    if (e == OK && !l.by_rewind)
-        take_the_rest(&l);
-    buf_free(&l.libraries);
-    libraries_unref(l.compiled);
-    slot_imports_fini(&l.imports);
-    if (e != OK) {
-        snprintf(text, sizeof text, "%s", err_text());
-        if (set_stage_clear(set) != OK)
-            log_event(LOG_WARNING, "primary_copy_left_behind error=\"%s\"", err_text());
-        return err_set(e, "%s", text);
-    }
-    notify_clients(w->repl->node);
-    if (!l.by_rewind)
-        log_event(LOG_NOTICE, "primary_copy_in_place offset=%llu ms=%lld", (unsigned long long)lsn,
-                  (long long)(clock_steady_ms() - began));
-    return OK;
+        e = put_in_place(&l, began);
+    return load_end(&l, e, true);
+}
+
+enum err repl_load_prepared(struct repl_wire *w)
+{
+    struct repl *r = w->repl;
+    struct load l = {.wire = w};
+    enum err e;
+
+    if (!repl_holdings_prepared(r, &l.staged))
+        return OK;
+    l.replid = l.staged.at.replid;
+    l.lsn = l.staged.at.position;
+    l.by_rewind = l.staged.is_rewind;
+    atomic_store(&r->link.state, REPL_LINK_SYNC);
+    if ((e = set_stage_recall(node_set(r->node))) != OK || (e = libraries_recall_stage(r->node, &l.compiled)) != OK ||
+        (e = selected_load(node_store(r->node), l.replid, l.lsn, &l.selected)) != OK)
+        return load_end(&l, e, false);
+    TRY(load_end(&l, put_in_place(&l, clock_steady_ms()), true));
+    atomic_store(&r->link.state, REPL_LINK_CONNECTING);
+    r->unapplied.needs_full_sync = false;
+    TRY(repl_damage_replaced(r));
+    return repl_unapplied_replaced(r);
 }
 
 enum err repl_load_resume(struct wal *wal, struct store *store)

@@ -24,6 +24,7 @@
 #include "server/replication/replica/full_sync_receive.h"
 #include "server/replication/replica/repl_rewind.h"
 #include "server/replication/replica/replica_priv.h"
+#include "server/replication/state/repl_holdings.h"
 #include "server/replication/state/repl_slot_marks.h"
 #include "server/replication/state/repl_tail_sum.h"
 #include "server/script/library.h"
@@ -100,12 +101,12 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     TRY(repl_wire_ask(w, request, &line));
     if (!takes_files(w->repl)) { /* Redis ignores the capabilities that it does not know */
         WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", REPL_LOG_END, "capa", REPL_LOG_TIME, "capa",
-                  REPL_LOG_NEEDED);
+                  REPL_LOG_NEEDED, "capa", HOLDINGS_CAPA);
         return repl_wire_ask(w, request, &line);
     }
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa", COPY_FORMAT_7_CAPA,
               "capa", COPY_FORMAT_8_CAPA, "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END, "capa", REPL_LOG_TIME, "capa",
-              REPL_LOG_NEEDED);
+              REPL_LOG_NEEDED, "capa", HOLDINGS_CAPA);
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->replica->receive, &place))
         return OK;
@@ -341,7 +342,9 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
 
     atomic_store(&r->link.state, REPL_LINK_CONNECTING);
     repl_sync_link_begin(r);
-    e = repl_unapplied_check(r);
+    e = repl_load_prepared(&w);
+    if (e == OK)
+        e = repl_unapplied_check(r);
     if (e == OK)
         e = repl_wire_connect(&w, r->node, host, port);
     if (e == OK)
@@ -398,6 +401,8 @@ static void link_run(void *context)
         r->replica->link_busy = host[0] != '\0';
         pthread_mutex_unlock(&r->link.lock);
         if (host[0] == '\0') {
+            if (is_master && repl_holdings_prepared(r, NULL))
+                repl_load_discard(r);
             if (is_master && receive_place(r->replica->receive, &place))
                 receive_discard(r->replica->receive);
             (void)background_wait(&r->replica->link_thread, BACKGROUND_FOREVER);

@@ -63,6 +63,7 @@ void repl_rewind_open(struct repl *r)
 
     vfs_path(v->dir, node_dir(r->node), "rewind");
     folder_remove_own(v->dir, store_files_is_numbered);
+    v->began_ms = clock_steady_ms(); /* for a rewind that was prepared before this start */
     r->replica->rewinder = v;
 }
 

@@ -20,6 +20,7 @@
 #include "server/replication/replica/repl_acks.h"
 #include "server/replication/replica/repl_apply.h"
 #include "server/replication/replica/repl_apply_threads.h"
+#include "server/replication/replica/repl_release.h"
 #include "server/replication/replica/replica_priv.h"
 #include "server/run/execute.h"
 #include "server/run/oversize.h"
@@ -278,6 +279,7 @@ static enum err step(struct stream *st)
             w->in_at = end;
             return e;
         }
+        TRY(repl_release_command(w, st->acks, q->raw));
     }
     if (!st->in_multi && is_word(a, q, "multi")) {
         st->in_multi = true;

@@ -104,6 +104,9 @@ bool repl_damage_has_skipped(struct repl *r);
 /* ---- full_sync_load.c ---- */
 /* Receives a whole copy that is replid's at lsn and puts it into the place of the data. */
 enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn) WARN_UNUSED;
+/* Before a link connects: waits until a prepared copy (repl_release.h) is in place or discarded, if there is one. */
+enum err repl_load_prepared(struct repl_wire *w) WARN_UNUSED;
+void repl_load_discard(struct repl *r); /* whatever is on the stage, even a prepared copy */
 
 /* ---- repl_stream.c ---- */
 /* Applies the stream until the link ends; returns why, with text. */

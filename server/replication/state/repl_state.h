@@ -78,6 +78,7 @@ struct repl {
 
     /* Each of these is private to one file of this folder. */
     struct repl_copy *copy;
+    struct repl_holdings *holdings;
     struct repl_ledger *ledger;
     struct repl_backup_times *backup_times;
     struct repl_marks *marks;
