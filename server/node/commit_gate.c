@@ -31,7 +31,7 @@ struct commit_gate {
     /* Under lock; the atomic ones are read without it */
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    _Atomic lsn_t committed;
+    _Atomic lsn_t committed, committed_as_master;
     _Atomic int64_t lease_until_us;
     lsn_t others; /* what all other members have synced */
     bool stopping;
@@ -133,6 +133,8 @@ static era_t next_era(era_t era)
 /* Under lock. */
 static void change_state(struct commit_gate *g, uint64_t state, bool forget_position)
 {
+    if (commit_gate_mode(g) == COMMIT_MASTER)
+        atomic_store(&g->committed_as_master, atomic_load(&g->committed));
     g->others = 0;
     atomic_store(&g->lease_until_us, 0);
     if (forget_position)
@@ -155,6 +157,11 @@ void commit_gate_set_mode(struct commit_gate *g, enum commit_mode mode)
 enum commit_mode commit_gate_mode(const struct commit_gate *g)
 {
     return mode_of(atomic_load(&g->state));
+}
+
+lsn_t commit_gate_position_as_master(const struct commit_gate *g)
+{
+    return atomic_load(&g->committed_as_master);
 }
 
 void commit_gate_end_term(struct commit_gate *g)

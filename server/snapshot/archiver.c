@@ -85,12 +85,19 @@ static void limit_hold(struct archiver *a)
 
 /* ---- A part ---- */
 
-static bool is_same_log(const struct archiver *a)
+/* Whether the log still has the run's frames. If it has gone on with a successor's, *end is lowered to where these begin. */
+static bool log_has_run(const struct archiver *a, lsn_t *end)
 {
     struct history h;
 
     wal_history(node_wal(a->node), &h);
-    return h.generation == a->generation && strcmp(h.replid, a->run.replid) == 0;
+    if (h.generation != a->generation)
+        return false;
+    if (h.ancestors_count == 0 || strcmp(h.ancestors[0].replid, a->run.replid) != 0 || !node_is_replica(a->node))
+        return strcmp(h.replid, a->run.replid) == 0;
+    if (h.ancestors[0].end < *end)
+        *end = h.ancestors[0].end;
+    return true;
 }
 
 /* Frames from the run's end on: up to the round's end, or about PART_BYTES. The first uncommitted frame ends the round. */
@@ -137,7 +144,7 @@ static enum err ship(struct archiver *a, struct round *round)
         struct archive_part part;
 
         e = part_read(a, r, round, &frames, &part);
-        if (e == OK && !is_same_log(a))
+        if (e == OK && !log_has_run(a, &round->end))
             e = ERR_AGAIN;
         if (e != OK || part.end == first)
             break;
@@ -190,11 +197,13 @@ static msec_t complete_until(const struct archiver *a, const struct round *round
 static lsn_t await_committed(const struct archiver *a, lsn_t tail)
 {
     struct commit_gate *gate = node_commit_gate(a->node);
+    lsn_t committed;
 
     if (commit_gate_await_copy(gate, (struct commit_ticket){commit_gate_era(gate), tail}, clock_steady_ms() + COMMIT_WAIT_MS) == OK)
         return tail;
     err_clear();
-    return commit_gate_position(gate);
+    committed = commit_gate_position(gate);
+    return committed == 0 && node_is_replica(a->node) ? commit_gate_position_as_master(gate) : committed;
 }
 
 static enum err round_run(struct archiver *a, const char *path)
@@ -207,17 +216,17 @@ static enum err round_run(struct archiver *a, const char *path)
 
     if (node_has_bus(a->node) && repl_data_lost(node_replication(a->node))) /* a restore would take its log for the shard's */
         return err_set(ERR_INVALID, "this master has lost data, and archives nothing while it waits for a replica to take over");
-    if (node_is_group(a->node) && !leads_group(a) && !is_same_log(a)) /* a wiped or replaced node's history is not the group's */
-        return ERR_AGAIN;
+    if (node_is_group(a->node) && !leads_group(a) && !log_has_run(a, &round.end))
+        return ERR_AGAIN; /* a wiped or replaced node's history is not the group's */
     TRY(find_repository(a, path));
     TRY(archiver_notice_loss(a));
     wal_history(wal, &h);
-    if (!is_same_log(a)) /* the role changes before the history does, and a master's history is not its replica's to archive */
+    if (!log_has_run(a, &round.end)) /* the role changes before the history does, and a replica must not archive its master's */
         TRY(node_is_replica(a->node) ? ERR_AGAIN : archiver_take_run(a, &h));
     TRY(wal_sync_to(wal, round.end)); /* what a power cut may take back is not archived */
     round.committed = await_committed(a, round.end);
     e = ship(a, &round);
-    if (e == OK && !is_same_log(a))
+    if (e == OK && !log_has_run(a, &round.end))
         e = ERR_AGAIN;
     if (e == OK)
         e = archiver_save_notes(a, &a->run);
@@ -257,7 +266,7 @@ static void step_down(struct archiver *a, const char *path)
 
     a->notes.stepped_down = true;
     a->notes_saved = false;
-    if ((!is_same_log(a) || round_run(a, path) != OK) && archiver_save_notes(a, &run) != OK)
+    if ((!log_has_run(a, &(lsn_t){0}) || round_run(a, path) != OK) && archiver_save_notes(a, &run) != OK)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
@@ -409,7 +418,7 @@ void archiver_finish(struct archiver *a, msec_t timeout_ms)
 {
     msec_t until_ms = clock_steady_ms() + timeout_ms;
 
-    if (node_is_replica(a->node) || node_loading(a->node, NULL))
+    if (node_loading(a->node, NULL))
         return;
     tick(a, 0); /* the thread may not have been started yet */
     if (!background_is_running(&a->thread))

@@ -14,7 +14,10 @@ struct node;
 
 /* Adds the section `archive` to INFO. The thread starts with the first `archive-repository`. */
 struct archiver *archiver_new(struct node *n);
-/* At a clean stop, when no client is left: archives the end of the log. Waits at most timeout_ms, and logs a failure. */
+/*
+ * At a clean stop, when no client is left: archives the end of the log, also if the node has just handed over to a replica. Waits at most
+ * timeout_ms, and logs a failure.
+ */
 void archiver_finish(struct archiver *a, msec_t timeout_ms);
 void archiver_free(struct archiver *a); /* the log is still open; accepts NULL */
 

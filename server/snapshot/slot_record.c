@@ -3,6 +3,9 @@
  *
  * Times come from the clock of the log's frames, so a change and the frames around it are in the right order. If the notes differ from
  * the base, as after a crash or in a new run, the difference is added as a change whose exact time is unknown.
+ *
+ * A failover ends a master's notes as a crash does: they keep its slots, and its archive ends at that time. If the loss of the slots were
+ * noted, the archive would end with slots that have no owner whenever the successor stops before it has archived.
  */
 #include "server/snapshot/slot_record.h"
 
@@ -32,7 +35,8 @@ struct slot_record {
     bool news, has_slots, has_peers; /* has_peers: `peers` has been filled in, if only with nobody */
     bool replaceable; /* it has slots, and the cluster has replicas */
     bool unheard;     /* cluster_is_unheard */
-    bool replaced;    /* it has become a replica while it was in doubt */
+    bool replaced;    /* it has become a replica by a failover, or while it was in doubt */
+    bool failed_over; /* it has become a replica in its own shard; the states are still those that it had as the master */
     msec_t sure_ms;   /* when it was last known not to have been replaced; 0: not since the start */
     msec_t ticked_ms, stall_ms, catches_up_until_ms;
 };
@@ -82,6 +86,16 @@ static void drop_pending(struct slot_record *r)
     fold_pending(r, r->pending.count);
 }
 
+static void forget(struct slot_record *r)
+{
+    drop_pending(r);
+    if (r->failed_over) {
+        memset(r->base, ARCHIVE_SLOT_NONE, sizeof r->base);
+        memset(r->now, ARCHIVE_SLOT_NONE, sizeof r->now);
+    }
+    r->failed_over = false;
+}
+
 /* ---- Whether a replica may have taken over ---- */
 
 /* Notices a stall and moves sure_ms forward. Unix time is used because the steady clock stops while a machine is suspended. */
@@ -100,7 +114,7 @@ static bool doubt_update(struct slot_record *r, msec_t now_ms)
 static void doubt_take_map(struct slot_record *r, const struct cluster_map *map, bool has_slots, msec_t now_ms)
 {
     r->replaced &= map->replica;
-    r->replaced = doubt_update(r, now_ms) && map->replica;
+    r->replaced = (doubt_update(r, now_ms) || r->failed_over) && map->replica;
     r->replaceable &= has_slots && r->unheard; /* the replica that has taken over may be known as a master before its slots are */
     for (size_t i = 0; i < map->node_count && has_slots; i++)
         r->replaceable |= map->nodes[i].replica;
@@ -162,6 +176,9 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
         any |= states[slot] = state_of(map, slot);
     pthread_mutex_lock(&r->lock);
     when.from_ms = when.time_ms = vfs_posix()->now_ms(vfs_posix()->context);
+    if (r->failed_over && !map->replica)
+        forget(r);
+    r->failed_over |= r->has_slots && map->replica && !map->changed_shard;
     doubt_take_map(r, map, any != 0, clock_ms(CLOCK_REALTIME));
     if (r->node[0] == '\0') { /* the first map is the result of changes that happened before this start */
         memcpy(r->base, states, sizeof states);
@@ -174,10 +191,11 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     if (r->pending.count > PENDING_MAX)
         drop_pending(r);
     before = r->pending.count;
-    if (memcmp(r->now, states, sizeof states) != 0)
+    if (!r->failed_over && memcmp(r->now, states, sizeof states) != 0) {
         archive_changes_diff(&r->pending, r->now, states, &when);
+        memcpy(r->now, states, sizeof states);
+    }
     r->news |= r->pending.count > before;
-    memcpy(r->now, states, sizeof states);
     emptied = r->has_slots && any == 0;
     r->has_slots = any != 0;
     r->has_open = memchr(states, ARCHIVE_SLOT_MIGRATING, SLOTS) != NULL || memchr(states, ARCHIVE_SLOT_IMPORTING, SLOTS) != NULL;
@@ -285,7 +303,7 @@ void slot_record_saved(struct slot_record *r)
 void slot_record_forget(struct slot_record *r)
 {
     pthread_mutex_lock(&r->lock);
-    drop_pending(r);
+    forget(r);
     r->news = false;
     pthread_mutex_unlock(&r->lock);
 }

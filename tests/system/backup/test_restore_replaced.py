@@ -6,7 +6,7 @@ import pathlib
 from harness.cluster import Cluster
 from harness.moving_replicas import add_replica
 from harness.replicas import follow, wait_caught_up
-from harness.restoring import now, restored_content
+from harness.restoring import KEYS, content, everywhere, now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
@@ -142,3 +142,25 @@ def _() -> None:
         moments.append(now())
         archived(new)
     equal([b"".join(sorted(restored_content(repository, f"--until={moment}"))) for moment in moments], [b"", b"a", b"ab", b"abc"])
+
+
+@test("the archive ends with every write and without a gap when a stopping master hands over to a node that never archives")
+def _() -> None:
+    repository = Repository()
+    options = {"shutdown_on_sigterm": "failover", "shutdown_timeout": 20, "cluster_node_timeout": 20000}
+    with Cluster(3, **options) as cluster:
+        masters = list(cluster.nodes)
+        successor = add_replica(cluster, masters[0], **options)
+        repository.backup(masters[0])
+        for node in masters:
+            must(node, "CONFIG", "SET", "archive-interval", 3600, "archive-repository", repository.path)
+            wait_until(lambda: node.info("archive")["archive_settings_pending"] == "0", 30, "the first round has ended")
+        everywhere(masters, [("SET", key, "last") for key in KEYS])
+        written = content(masters)
+        wait_caught_up(successor, masters[0])
+        equal(masters[0].stop(), 0)     # in this order the handover always has its votes
+        equal(successor.info("replication")["role"], "master")
+        for node in cluster.nodes[1:]:
+            equal(node.stop(), 0)
+    for until in ("latest", "all"):
+        equal(restored_content(repository, f"--until={until}"), written)

@@ -1,6 +1,5 @@
 """The Helm chart on a real control plane, under writers that check every acknowledged write. CAIRN_KUBERNETES=long adds the long runs."""
 import os
-import time
 from typing import Callable
 
 from harness import manual
@@ -114,10 +113,8 @@ def _() -> None:
             writer.check()
         wait_until(lambda: r.pod("0").execute("cairn-cluster", "check", "--tls", "--cacert=/cairn/tls/ca.crt", "localhost:6379")[0] == 0,
                    200, "cairn-cluster check has no finding", 5)
-        moment = int(time.time()) + 1
-        wait_until(lambda: time.time() > moment + 1, what="that moment has passed")
         r.uninstall()
-        copy.upgrade(cluster={"shards": 2}, restore={**backups, "until": f"@{moment}"})
+        copy.upgrade(cluster={"shards": 2}, restore={**backups, "until": "all"})
         check_cluster(copy, 2, 2)
         writer.check(copy)
         for pod in copy.pods():
