@@ -164,3 +164,17 @@ def _() -> None:
             equal(node.stop(), 0)
     for until in ("latest", "all"):
         equal(restored_content(repository, f"--until={until}"), written)
+
+
+@test("verify --report finds the backup of a cluster whose masters have all been replaced since")
+def _() -> None:
+    repository = Repository()
+    with Cluster(1) as cluster:
+        old = cluster.nodes[0]
+        new = add_replica(cluster, old)
+        repository.backup(old)
+        taken = old.info("backup")["backup_saved_time"]
+        must(new, "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: new.info("replication")["role"] == "master", 60, "the replica takes over")
+        repository.run("verify", "--report", f"--port={new.port}")
+        equal(new.info("backup")["backup_verified_time"], taken)

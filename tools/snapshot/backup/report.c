@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "tools/snapshot/client/identity.h"
 #include "tools/snapshot/client/master.h"
+#include "tools/snapshot/timeline/owners.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -97,37 +98,30 @@ static bool is_of(const struct manifest *m, const struct known *k)
     return false;
 }
 
-static enum err newest_of(const struct repository *r, const struct known *k, int64_t *time_ms)
+/* After failovers, no master of a cluster may be in its last backup, but their histories continue it. */
+static enum err newest_of(const struct catalog *c, const struct known *k, int64_t *time_ms)
 {
-    struct repository_names names;
-    enum err e = OK;
+    size_t owner = CATALOG_NONE;
 
-    *time_ms = 0;
-    TRY(repository_names(r, &names));
-    for (size_t i = names.count; i-- > 0 && *time_ms == 0 && e == OK;) {
-        struct settings settings = {.known = false};
-        struct manifest m;
+    for (size_t i = 0; i < k->count && k->ids[i][0] != '\0' && owner == CATALOG_NONE; i++)
+        TRY(owners_of_link(c, k->links[i], &owner));
+    for (size_t i = c->backup_count; i-- > 0;) {
+        const struct catalog_backup *b = &c->backups[i];
 
-        e = repository_load(r, names.names[i], &m);
-        if (e != OK)
-            break;
-        if (k->group.id[0] != '\0')
-            e = repository_read_settings(r, &m.nodes[0], &settings);
-        if (k->group.id[0] != '\0' ? strcmp(settings.group_id, k->group.id) == 0 : is_of(&m, k))
-            *time_ms = m.time_ms;
-        manifest_free(&m);
+        if (b->damage != NULL)
+            continue;
+        if (k->group.id[0] != '\0' ? strcmp(b->settings.group_id, k->group.id) == 0 : b->owner == owner || is_of(&b->manifest, k)) {
+            *time_ms = b->manifest.time_ms;
+            return OK;
+        }
     }
-    repository_names_free(&names);
-    if (e == OK && *time_ms == 0 && k->group.id[0] != '\0')
-        e = err_set(ERR_NOT_FOUND, "%s has no backup of the group %.8s", repository_path(r), k->group.id);
-    if (e == OK && *time_ms == 0)
-        e = err_set(ERR_NOT_FOUND, "%s has no backup of %s: use the same address as for the backup (cairn-snapshot show prints it)",
-                    repository_path(r),
-                    link_address(k->links[0]));
-    return e;
+    if (k->group.id[0] != '\0')
+        return err_set(ERR_NOT_FOUND, "%s has no backup of the group %.8s", repository_path(c->repository), k->group.id);
+    return err_set(ERR_NOT_FOUND, "%s has no backup of %s: use the same address as for the backup (cairn-snapshot show prints it)",
+                   repository_path(c->repository), link_address(k->links[0]));
 }
 
-enum err report_verified(const struct repository *r, const struct link_options *asked)
+enum err report_verified(const struct catalog *c, const struct link_options *asked)
 {
     struct known *k = xcalloc(1, sizeof *k);
     int64_t time_ms = 0;
@@ -135,7 +129,7 @@ enum err report_verified(const struct repository *r, const struct link_options *
 
     e = connect_all(k, asked);
     if (e == OK)
-        e = newest_of(r, k, &time_ms);
+        e = newest_of(c, k, &time_ms);
     for (size_t i = 0; i < k->count; i++) {
         if (e == OK)
             e = report_send(k->links[i], "VERIFIED", time_ms);

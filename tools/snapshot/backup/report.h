@@ -5,7 +5,7 @@
 #define CAIRN_TOOLS_SNAPSHOT_BACKUP_REPORT_H
 
 #include "tools/snapshot/client/link.h"
-#include "tools/snapshot/repository/repository.h"
+#include "tools/snapshot/timeline/catalog.h"
 
 /* what: "SAVED" or "VERIFIED"; time_ms: of the backup. A node that does not know the command, or a user who may not: nothing happens. */
 void report_to(struct link *l, const char *what, int64_t time_ms);
@@ -13,6 +13,6 @@ void report_to(struct link *l, const char *what, int64_t time_ms);
 /*
  * The repository is whole: tells the node, or all masters of its cluster, of their newest backup in it. ERR_NOT_FOUND: it has none of them.
  */
-enum err report_verified(const struct repository *r, const struct link_options *asked) WARN_UNUSED;
+enum err report_verified(const struct catalog *c, const struct link_options *asked) WARN_UNUSED;
 
 #endif

@@ -310,7 +310,7 @@ static enum err verify_all(struct verify *v, const char *name)
         return err_set(ERR_CORRUPT, "the test restore has failed for the reason above");
     if (v->open_gaps > 0)
         return err_set(ERR_NOT_FOUND, "the archive has a gap, so the latest writes cannot be restored: remove its cause and take a backup");
-    return report ? report_verified(v->repository, &asked) : OK;
+    return report ? report_verified(c, &asked) : OK;
 }
 
 static enum err verify(const char **words, size_t count)

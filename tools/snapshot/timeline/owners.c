@@ -446,24 +446,32 @@ static bool is_unknown(const struct catalog *c, const char *text, size_t *owner)
     return *owner == CATALOG_NONE && !restored_is_marked(replid) && !restored_is_marked_reset(replid);
 }
 
-enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out)
+enum err owners_of_link(const struct catalog *c, struct link *l, size_t *out)
 {
     const char *at;
     struct answer r;
-    struct link *l;
-    enum err e;
 
-    TRY(master_connect(node, &l));
-    e = link_ask(l, &r, "INFO", "replication");
-    link_close(l);
-    TRY(e);
+    TRY(link_ask(l, &r, "INFO", "replication"));
     *out = CATALOG_NONE;
     at = strstr(answer_text(&r), "master_replid:");
     if (at != NULL && is_unknown(c, strchr(at, ':') + 1, out)) { /* "master_ancestors:ID=END,ID=END", the newest first */
         at = strstr(answer_text(&r), "master_ancestors:");
+        if (at == NULL) /* there is at most one */
+            at = strstr(answer_text(&r), "master_replid2:");
         for (at = at != NULL ? strchr(at, ':') : NULL; at != NULL && *at != '\r' && is_unknown(c, at + 1, out);)
             at = strpbrk(at + 1, ",\r");
     }
     answer_free(&r);
     return OK;
+}
+
+enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out)
+{
+    struct link *l;
+    enum err e;
+
+    TRY(master_connect(node, &l));
+    e = owners_of_link(c, l, out);
+    link_close(l);
+    return e;
 }

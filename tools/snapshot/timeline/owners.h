@@ -23,6 +23,7 @@ size_t owners_of_history(const struct catalog *c, const struct history *h);
 
 /* The owner that a running node belongs to; *out is CATALOG_NONE if the repository does not know it. */
 enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out) WARN_UNUSED;
+enum err owners_of_link(const struct catalog *c, struct link *l, size_t *out) WARN_UNUSED; /* the same, for an open connection */
 
 /* "cluster at 10.0.0.1:6379, restored from 0a1b2c3d" */
 enum { OWNERS_TEXT_MAX = MANIFEST_ADDRESS_MAX + 100 };
