@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FORMAT = 2, FORMAT_WITHOUT_GROUP = 1, SUM_LINE_BYTES = 21, TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
+enum { FORMAT = 3, FORMAT_WITHOUT_REGIONS = 2, FORMAT_WITHOUT_GROUP = 1, SUM_LINE_BYTES = 21, TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
 
 static const char *const state_names[ARCHIVE_SLOT_STATES] = {"none", "owned", "migrating", "importing"};
 
@@ -55,14 +55,24 @@ void archive_change_apply(const struct archive_change *change, uint8_t states[SL
 
 /* ---- Writing ---- */
 
+/* The oldest format that has the lines, so that earlier versions read what they can. */
+static int format_of(const struct archive_notes *n)
+{
+    if (n->generation.number != 0)
+        return FORMAT;
+    return n->group[0] != '\0' ? FORMAT_WITHOUT_REGIONS : FORMAT_WITHOUT_GROUP;
+}
+
 void archive_notes_format(const struct archive_notes *n, struct buf *out)
 {
     size_t from = out->size;
 
-    buf_append_format(out, "cairn-notes %d\nstarted %lld\nstepped-down %s\n", n->group[0] != '\0' ? FORMAT : FORMAT_WITHOUT_GROUP,
-                      (long long)n->started_ms, n->stepped_down ? "yes" : "no");
+    buf_append_format(out, "cairn-notes %d\nstarted %lld\nstepped-down %s\n", format_of(n), (long long)n->started_ms,
+                      n->stepped_down ? "yes" : "no");
     if (n->interval_s > 0)
         buf_append_format(out, "interval %" PRIu32 "\n", n->interval_s);
+    if (n->generation.number != 0)
+        buf_append_format(out, "generation %" PRIu64 " %lld\n", n->generation.number, (long long)n->generation.since_ms);
     if (n->group[0] != '\0')
         buf_append_format(out, "group %s\n", n->group);
     if (n->node[0] != '\0')
@@ -137,6 +147,8 @@ static bool line_parse(const struct slice *words, size_t count, struct archive_n
 
     if (count == WORDS_MAX)
         return slice_is(words[0], "slots") && change_parse(words + 1, &n->changes);
+    if (count == 3 && slice_is(words[0], "generation"))
+        return num_parse_u64(words[1], &n->generation.number) && time_parse(words[2], &n->generation.since_ms);
     if (count != 2)
         return false;
     if (slice_is(words[0], "started"))

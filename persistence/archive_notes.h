@@ -3,10 +3,11 @@
  *
  * The file `notes` in the run's folder is replaced as a whole, before the run's text says that the archive has reached a later time:
  *
- *   cairn-notes 1                 2 if it has a `group` line
+ *   cairn-notes 1                 2 if it has a `group` line, 3 if it has a `generation` line
  *   started <unix ms>             the server was the master of this history from this time on, at the latest
  *   stepped-down yes|no           it has become a replica since
  *   interval <seconds>            how often it archives
+ *   generation <n> <unix ms>      with regions: struct archive_generation
  *   group <40 hex>                in a replica group: its id. Such notes have none of the next three lines
  *   node <40 hex>                 in a cluster: its node id
  *   peer <40 hex>                 for each other node that it knew while it had slots
@@ -40,10 +41,17 @@ struct archive_changes {
     size_t count, room;
 };
 
+/* The generation in which a node served in the active region (docs/internals/regions.md). */
+struct archive_generation {
+    uint64_t number; /* 0: there were no regions */
+    msec_t since_ms; /* it had begun by this time */
+};
+
 /* Zeroed is empty. */
 struct archive_notes {
     msec_t started_ms;
     bool stepped_down;
+    struct archive_generation generation;
     uint32_t interval_s; /* 0: not known */
     char group[ARCHIVE_NODE_ID_BYTES + 1]; /* "": not in a group */
     char node[ARCHIVE_NODE_ID_BYTES + 1]; /* "": not in a cluster */

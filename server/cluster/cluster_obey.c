@@ -111,7 +111,10 @@ static void record_slots(struct cluster_service *s, const struct cluster_map *ma
     uint64_t epoch = 0;
     unsigned slot = 0;
 
-    if (node_snapshots(s->node) == NULL || !node_is_cluster(s->node)) /* the archive of a group has no slots */
+    if (node_snapshots(s->node) == NULL)
+        return;
+    slot_record_set_generation(snapshots_slot_record(node_snapshots(s->node)), map->standby ? 0 : map->generation);
+    if (!node_is_cluster(s->node)) /* the archive of a group has no slots */
         return;
     while (slot < SLOTS && map->owner[slot] != map->myself)
         slot++;

@@ -134,6 +134,17 @@ static enum err notes_open(struct archiver *a, const struct archive_run *run)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+/* A run that has ended keeps its generation, whatever its node has joined since. */
+static void generation_add(struct archiver *a)
+{
+    struct archive_generation generation = slot_record_generation(record_of(a));
+
+    if (generation.number <= a->notes.generation.number || a->notes.stepped_down || node_is_replica(a->node))
+        return;
+    a->notes.generation = generation;
+    a->notes_saved = false;
+}
+
 enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
 {
     uint32_t interval_s = (uint32_t)config_int(node_config(a->node), "archive-interval");
@@ -144,7 +155,10 @@ enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
     a->notes_saved = a->notes_saved && a->notes.interval_s == interval_s && strcmp(a->notes.group, view.id) == 0;
     memcpy(a->notes.group, view.id, sizeof a->notes.group);
     a->notes.interval_s = interval_s;
-    if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms) || !a->notes_saved)
+    if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms))
+        a->notes_saved = false;
+    generation_add(a);
+    if (!a->notes_saved)
         TRY(archive_notes_save(a->place.vfs, a->place.dir, run, &a->notes));
     a->notes_saved = true;
     slot_record_saved(record_of(a));

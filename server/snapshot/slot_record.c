@@ -25,6 +25,7 @@ struct slot_record {
     pthread_mutex_t lock; /* guards the rest */
     char node[ARCHIVE_NODE_ID_BYTES + 1];
     struct buf peers;
+    struct archive_generation generation;
     uint8_t base[SLOTS], now[SLOTS];
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
@@ -202,6 +203,26 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     pthread_mutex_unlock(&r->lock);
     if (emptied)
         slot_record_hurry(r);
+}
+
+void slot_record_set_generation(struct slot_record *r, uint64_t number)
+{
+    pthread_mutex_lock(&r->lock);
+    if (number != r->generation.number) {
+        r->generation = (struct archive_generation){.number = number, .since_ms = vfs_posix()->now_ms(vfs_posix()->context)};
+        r->news = true;
+    }
+    pthread_mutex_unlock(&r->lock);
+}
+
+struct archive_generation slot_record_generation(struct slot_record *r)
+{
+    struct archive_generation generation;
+
+    pthread_mutex_lock(&r->lock);
+    generation = r->generation;
+    pthread_mutex_unlock(&r->lock);
+    return generation;
 }
 
 void slot_record_hurry(struct slot_record *r)

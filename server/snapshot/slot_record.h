@@ -18,6 +18,10 @@ void slot_record_free(struct slot_record *r); /* accepts NULL */
 /* The map has changed. epoch: the configuration epoch of this node. */
 void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint64_t epoch);
 
+/* Call this before slot_record_map, and in a group too. number: 0 on a standby node, and without regions. */
+void slot_record_set_generation(struct slot_record *r, uint64_t number);
+struct archive_generation slot_record_generation(struct slot_record *r);
+
 /*
  * Asks for a round of the archiver now. A master that gives away its last slot becomes a replica and throws its log away, so whatever it
  * has not archived by then is lost to point-in-time recovery. Any thread, without locks of the log.

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/folder.h"
 #include "base/hash.h"
+#include "cluster/model/step.h"
 #include "engine/set/copy/image.h"
 #include "engine/set/set.h"
 #include "engine/store/damage.h"
@@ -21,6 +22,8 @@
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 #include "server/replication/sync/repl_sync.h"
+#include "server/snapshot/slot_record.h"
+#include "server/snapshot/snapshots.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -191,11 +194,22 @@ static enum err write_history(struct log_copy *c, const struct history *of, lsn_
     return history_save(vfs_posix(), c->dir, &h);
 }
 
+/* The data of a replica that does not follow its master yet may be of an earlier generation than the node. */
+static struct archive_generation generation_of_data(struct node *n)
+{
+    struct cluster_replication state = {.link_up = true};
+
+    if (node_is_replica(n))
+        repl_report(node_replication(n), &state);
+    return state.link_up ? slot_record_generation(snapshots_slot_record(node_snapshots(n))) : (struct archive_generation){.number = 0};
+}
+
 /* The mode belongs to the shard, and may be on although this node's directive is not. */
 static enum err write_settings(struct node *n, const char *dir)
 {
+    const struct archive_generation generation = generation_of_data(n);
     struct group_view view;
-    char text[256];
+    char text[512];
 
     snprintf(text, sizeof text, "sync-replication %s\nsync-min-copies %d\n", repl_sync_is_on(node_replication(n)) ? "yes" : "no",
              (int)config_int(node_config(n), "sync-min-copies"));
@@ -203,6 +217,9 @@ static enum err write_settings(struct node *n, const char *dir)
         group_view_get(n, &view);
         snprintf(text + strlen(text), sizeof text - strlen(text), "group-id %s\ngroup-name %s\n", view.id, view.name);
     }
+    if (generation.number != 0)
+        snprintf(text + strlen(text), sizeof text - strlen(text), "generation %" PRIu64 "\ngeneration-since %lld\n", generation.number,
+                 (long long)generation.since_ms);
     return atomic_file_write(vfs_posix(), dir, "settings", slice_str(text));
 }
 

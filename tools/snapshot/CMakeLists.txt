@@ -28,6 +28,7 @@ add_executable(cairn-snapshot
     timeline/claims.c
     timeline/coverage.c
     timeline/entry.c
+    timeline/generations.c
     timeline/lost_run.c
     timeline/owners.c
     timeline/peers.c

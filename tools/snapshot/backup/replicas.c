@@ -32,10 +32,29 @@ static enum err replication_read(struct link *l, struct replication *out)
     return OK;
 }
 
+/* A standby node names the slots that its master has now, which need not be those of its data. */
+static enum err standby_check(struct link *node)
+{
+    bool is_standby, in_cluster;
+    struct answer r;
+
+    TRY(link_ask(node, &r, "INFO", "region"));
+    is_standby = strstr(answer_text(&r), "\nregion_role:standby") != NULL;
+    answer_free(&r);
+    if (!is_standby)
+        return OK;
+    TRY(nodes_in_cluster(node, &in_cluster));
+    if (in_cluster)
+        return err_set(ERR_INVALID, "%s is a standby node, and may lack slots of its shard: back up the active region", link_address(node));
+    fprintf(stderr, "warning: %s is a standby node: the backup lacks the writes that have not reached its region\n", link_address(node));
+    return OK;
+}
+
 enum err replicas_check(struct link *node)
 {
     struct replication state;
 
+    TRY(standby_check(node));
     TRY(replication_read(node, &state));
     if (state.stalled)
         fprintf(stderr, "warning: %s has stalled: if a replica has taken over, the backup lacks the writes since then\n",

@@ -87,8 +87,9 @@ static void text_print(const struct listing *l)
         if (b->damage != NULL)
             printf("%-22sdamaged: %s\n", b->name, b->damage);
         else if (shows_backup(l, b))
-            printf("%-22s%-22s%6zu%8zu%12s  %s %s%s\n", m->name, progress_time(m->time_ms, time), m->count, manifest_files(m),
-                   progress_bytes(manifest_bytes(m), size), c->owners[b->owner].id, m->nodes[0].address, b->partial ? " (one shard)" : "");
+            printf("%-22s%-22s%6zu%8zu%12s  %s %s%s%s\n", m->name, progress_time(m->time_ms, time), m->count, manifest_files(m),
+                   progress_bytes(manifest_bytes(m), size), c->owners[b->owner].id, m->nodes[0].address, b->partial ? " (one shard)" : "",
+                   b->superseded ? " (replaced region)" : "");
     }
     for (size_t i = 0; i < c->owner_count && c->log_damage == NULL; i++)
         if (shows_owner(l, i))
@@ -132,6 +133,8 @@ static void json_backup(const struct catalog *c, const struct catalog_backup *b)
     if (b->damage == NULL) {
         printf(", \"owner\": \"%s\", ", c->owners[b->owner].id);
         json_time("time", m->time_ms);
+        if (b->superseded)
+            printf(", \"replaced_region\": true");
         printf(", \"nodes\": %zu, \"partial\": %s, \"files\": %zu, \"bytes\": %" PRIu64, m->count, b->partial ? "true" : "false",
                manifest_files(m), manifest_bytes(m));
     }

@@ -60,7 +60,7 @@ static bool same_period(int rule, msec_t a_ms, msec_t b_ms)
 
 static bool same_series(const struct catalog *c, const struct catalog_backup *a, const struct catalog_backup *b)
 {
-    return a->owner == b->owner && a->partial == b->partial &&
+    return a->owner == b->owner && a->partial == b->partial && a->superseded == b->superseded &&
            (!a->partial || owners_root(c, a->histories[0]) == owners_root(c, b->histories[0]));
 }
 
@@ -89,6 +89,12 @@ static bool gains_slots_after(const struct catalog_run *r, msec_t time_ms)
         if (r->notes.changes.all[i].state != ARCHIVE_SLOT_NONE)
             return true;
     return false;
+}
+
+/* A promoted region may lack writes of the last backup before its promotion. */
+static bool takes_over_after(const struct catalog_run *r, const struct catalog_backup *b)
+{
+    return r->notes.generation.number > b->settings.generation.number && r->notes.group[0] != '\0';
 }
 
 /* The archiver may not have noticed that its node stepped down before that began another history. */
@@ -133,9 +139,9 @@ static void keep_bases(struct prune *p)
     for (size_t i = 0; i < c->backup_count; i++) {
         const struct catalog_backup *b = &c->backups[i];
 
-        for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && r != c->runs + c->run_count; r++)
+        for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && !b->superseded && r != c->runs + c->run_count; r++)
             if (c->histories[r->history].owner == b->owner && catalog_base_in(c, r->history, b) == NULL &&
-                (gains_slots_after(r, b->manifest.time_ms) || (may_gain_slots(r, b) && is_last_of_node(c, r))))
+                (takes_over_after(r, b) || gains_slots_after(r, b->manifest.time_ms) || (may_gain_slots(r, b) && is_last_of_node(c, r))))
                 keep_base(p, i, r->history);
     }
 }

@@ -21,6 +21,10 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
         s->known = s->synchronous || slice_is(value, "no");
     } else if (slice_is(name, "sync-min-copies") && num_parse_u64(value, &number)) {
         s->min_copies = number;
+    } else if (slice_is(name, "generation") && num_parse_u64(value, &number)) {
+        s->generation.number = number;
+    } else if (slice_is(name, "generation-since") && num_parse_u64(value, &number) && number <= INT64_MAX) {
+        s->generation.since_ms = (msec_t)number;
     } else if (slice_is(name, "group-id")) {
         text_take(s->group_id, sizeof s->group_id, value);
         if (strspn(s->group_id, "0123456789abcdef") != sizeof s->group_id - 1)

@@ -7,11 +7,14 @@
  *   sync-min-copies <number>
  *   group-id <40 hex>          these two only in a replica group
  *   group-name <name>
+ *   generation <number>        these two only in an active region
+ *   generation-since <unix ms>
  */
 #ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_SETTINGS_H
 #define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_SETTINGS_H
 
 #include "base/slice.h"
+#include "persistence/archive_notes.h"
 
 #define SETTINGS_PATH "log/settings"
 
@@ -21,6 +24,7 @@ enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
 struct settings {
     bool known, synchronous;
     uint64_t min_copies;
+    struct archive_generation generation;
     char group_id[SETTINGS_GROUP_ID_SIZE], group_name[SETTINGS_GROUP_NAME_SIZE]; /* "": not in a group */
 };
 

@@ -144,7 +144,7 @@ static enum err run_shorten(const struct catalog *c, const char *path, msec_t be
 static const struct catalog_backup *oldest_kept(const struct catalog *c, size_t owner, const bool *stays)
 {
     for (size_t i = 0; i < c->backup_count; i++)
-        if (stays[i] && (c->backups[i].owner == owner || c->owners[owner].newest == NULL))
+        if (stays[i] && !c->backups[i].superseded && (c->backups[i].owner == owner || c->owners[owner].newest == NULL))
             return &c->backups[i];
     return NULL;
 }
@@ -162,7 +162,7 @@ static lsn_t first_needed(const struct catalog *c, size_t history, const bool *s
         const struct catalog_backup *b = &c->backups[i];
         bool has = false;
 
-        if (!stays[i] || b->owner != owner)
+        if (!stays[i] || b->owner != owner || b->superseded)
             continue;
         for (size_t node = 0; node < b->manifest.count; node++)
             if (owners_root(c, b->histories[node]) == root) {

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "persistence/segment_dir.h"
 #include "persistence/wal_reader.h"
+#include "tools/snapshot/timeline/generations.h"
 #include "tools/snapshot/timeline/owners.h"
 
 #include <inttypes.h>
@@ -133,8 +134,7 @@ static enum err backup_read(struct catalog *c, struct catalog_backup *b)
     const struct manifest *m = &b->manifest;
 
     TRY(repository_load(c->repository, b->name, &b->manifest));
-    if (!m->cluster)
-        TRY(repository_read_settings(c->repository, &m->nodes[0], &b->settings));
+    TRY(repository_read_settings(c->repository, &m->nodes[0], &b->settings));
     b->partial = is_partial(m);
     b->histories = xcalloc(m->count, sizeof *b->histories);
     for (size_t i = 0; i < m->count; i++) {
@@ -147,6 +147,7 @@ static enum err backup_read(struct catalog *c, struct catalog_backup *b)
         struct catalog_history *h = &c->histories[b->histories[i]];
 
         history_seen(h, m->time_ms, m->time_ms);
+        generations_note(h, b->settings.generation);
         if (b->settings.group_id[0] != '\0')
             h->group_id = b->settings.group_id;
         if (m->nodes[i].position > h->backed_up)
@@ -201,6 +202,7 @@ static enum err run_read(struct catalog *c, struct catalog_run *r)
     r->history = histories_add(c, &h, true);
     own = &c->histories[r->history];
     history_seen(own, r->noted ? r->notes.started_ms : r->run.reached_ms, r->run.reached_ms);
+    generations_note(own, r->notes.generation);
     if (r->notes.group[0] != '\0')
         own->group_id = r->notes.group;
     if (own->last_run == NULL || r->run.reached_ms >= own->last_run->run.reached_ms)

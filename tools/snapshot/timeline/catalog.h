@@ -27,6 +27,8 @@ struct catalog_history {
     lsn_t backed_up;                    /* the position of its latest backup */
     const struct catalog_run *last_run; /* NULL: none of it is archived */
     const char *group_id;               /* of the replica group that wrote it; NULL: none */
+    struct archive_generation generation;
+    msec_t superseded_ms; /* when another region became active (generations.h); 0: never */
 };
 
 struct catalog_run {
@@ -42,10 +44,11 @@ struct catalog_backup {
     char name[MANIFEST_NAME_MAX];
     char *damage; /* NULL: none. Otherwise what is wrong, and the fields below are not valid */
     struct manifest manifest;
-    struct settings settings; /* of a server or a group; zeroed for a cluster */
+    struct settings settings; /* of its first node */
     size_t *histories; /* by node */
     size_t owner;
     bool partial; /* of one shard of a cluster that has more */
+    bool superseded; /* it was taken in a region that had been replaced */
 };
 
 enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT };

@@ -6,12 +6,15 @@
  *     beats it, the moment cannot be restored. The backup's nodes claim their slots in the same way, with the lowest epoch.
  * (3) A promoted replica archives what its master had not. It stands in for the master between the end of that archive and its own
  *     promotion, for the slots that are in the same state at both ends.
+ * (4) When another region becomes active, the runs of the former one end, and their claims lose against all later ones, whatever their
+ *     epochs are (generations.h).
  */
 #include "tools/snapshot/timeline/claims.h"
 
 #include "base/alloc.h"
 #include "persistence/restored.h"
 #include "tools/snapshot/common/progress.h"
+#include "tools/snapshot/timeline/generations.h"
 
 #include <stdlib.h>
 
@@ -86,6 +89,19 @@ static bool reaches(const struct claims *c, msec_t until_ms)
     return until_ms >= c->time_ms;
 }
 
+/* The last time, up to the moment, at which the region of a run was the active one. */
+static msec_t active_until(const struct claims *c, const struct catalog_run *r)
+{
+    const struct catalog_history *h = &c->catalog->histories[r->history];
+
+    return generations_superseded(h, c->time_ms) ? h->superseded_ms - 1 : c->time_ms;
+}
+
+static bool is_superseded(const struct claims *c, const struct catalog_run *r)
+{
+    return active_until(c, r) < c->time_ms;
+}
+
 /* As after CLUSTER ADDSLOTS for a lost master, or the restore of its shard. Neither raises an epoch. */
 static bool succeeds(const struct claims *c, const struct claim *later, const struct claim *ended)
 {
@@ -97,7 +113,11 @@ static bool succeeds(const struct claims *c, const struct claim *later, const st
 
 static bool beats(const struct claims *c, const struct claim *a, const struct claim *b)
 {
-    if (b->history == CATALOG_NONE || b->run == NULL || succeeds(c, a, b))
+    if (b->history == CATALOG_NONE || b->run == NULL)
+        return true;
+    if (active_until(c, a->run) != active_until(c, b->run))
+        return active_until(c, a->run) > active_until(c, b->run);
+    if (succeeds(c, a, b))
         return true;
     if (succeeds(c, b, a))
         return false;
@@ -138,10 +158,15 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
 {
     const struct archive_changes *changes = &r->notes.changes;
     bool alive = reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX, restored = restored_is_marked(r->run.replid);
+    msec_t until_ms = r->run.reached_ms;
 
+    if (is_superseded(c, r)) {
+        alive = false;
+        until_ms = until_ms < active_until(c, r) ? until_ms : active_until(c, r);
+    }
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         const struct archive_change *last = at->last[slot] > 0 ? &changes->all[at->last[slot] - 1] : NULL;
-        struct claim claim = {.run = r, .history = r->history, .until_ms = r->run.reached_ms, .restored = restored};
+        struct claim claim = {.run = r, .history = r->history, .until_ms = until_ms, .restored = restored};
 
         if (last == NULL || last->state == ARCHIVE_SLOT_NONE)
             continue;
@@ -170,7 +195,7 @@ static void stand_in(struct claims *c, const struct catalog_run *r)
     const struct archive_changes *changes = &r->notes.changes;
     lsn_t end;
 
-    if (changes->all[0].time_ms > r->notes.started_ms + PROMOTION_MS_MAX || !reaches(c, r->run.reached_ms))
+    if (changes->all[0].time_ms > r->notes.started_ms + PROMOTION_MS_MAX || !reaches(c, r->run.reached_ms) || is_superseded(c, r))
         return;
     for (size_t i = 0; i < changes->count && changes->all[i].time_ms == changes->all[0].time_ms; i++)
         for (unsigned slot = changes->all[i].first; slot <= changes->all[i].last; slot++) {
@@ -301,7 +326,8 @@ static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failur
     if (best->history == CATALOG_NONE)
         return OK;
     *failure = SOURCES_NO_OWNER;
-    if (!reaches(c, best->until_ms) && (c->time_ms != INT64_MAX || best->run == NULL || was_given_up(c, best, slot))) {
+    if (!reaches(c, best->until_ms) &&
+        (c->time_ms != INT64_MAX || best->run == NULL || is_superseded(c, best->run) || was_given_up(c, best, slot))) {
         if (lived_on(c, best))
             return err_set(ERR_NOT_FOUND, "slot %u had moved to a master whose log of that time is not archived: set "
                                           "archive-repository on all nodes", slot);
@@ -342,7 +368,7 @@ enum err claims_at(struct claims *c, const struct catalog_backup *b, msec_t time
                 cursor_reset(&c->cursors[i]);
             if (!counts || r->notes.changes.count == 0)
                 continue;
-            cursor_move(&c->cursors[i], &r->notes.changes, time_ms);
+            cursor_move(&c->cursors[i], &r->notes.changes, active_until(c, r));
             if (pass == 0 && c->cursors[i].last != NULL)
                 run_claims(c, r, &c->cursors[i]);
             else if (pass == 1 && c->cursors[i].last == NULL)

@@ -8,6 +8,7 @@
  * (3) A node without slots has no data that a restore needs. It is added to a cluster last, so that it never connects two of them.
  * (4) A replica group has one master at a time, so its histories belong together. The exception is one that lacks data which is in a
  *     backup, as after SYNCSET RESET on an outdated copy.
+ * (5) Two regions are one owner, even if both were active for a while. generations.h decides which of them counts.
  */
 #include "tools/snapshot/timeline/owners.h"
 
@@ -16,6 +17,7 @@
 #include "persistence/restored.h"
 #include "tools/snapshot/client/master.h"
 #include "tools/snapshot/common/progress.h"
+#include "tools/snapshot/timeline/generations.h"
 #include "tools/snapshot/timeline/peers.h"
 
 #include <stdio.h>
@@ -183,6 +185,8 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
     const struct catalog_history *old = &g->c->histories[earlier], *young = &g->c->histories[later];
     lsn_t branch = branch_of(g->c, earlier, later);
 
+    if (young->generation.number != 0 && young->generation.number != old->generation.number)
+        return false;
     if (old->backed_up > branch)
         return true;
     if (old->seen_ms <= young->started_ms || in_same_replica_group(old, young))
@@ -321,10 +325,12 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
         if (h->seen_ms > o->seen_ms)
             o->seen_ms = h->seen_ms;
     }
+    generations_settle(c);
     for (struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
         if (b->damage == NULL) {
             b->owner = c->histories[b->histories[0]].owner;
-            c->owners[b->owner].newest = b;
+            if (!b->superseded || c->owners[b->owner].newest == NULL)
+                c->owners[b->owner].newest = b;
             c->owners[b->owner].cluster = b->manifest.cluster;
         }
     for (struct catalog_owner *o = c->owners; o < c->owners + c->owner_count; o++)

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "persistence/frame.h"
 #include "tools/snapshot/common/progress.h"
+#include "tools/snapshot/timeline/generations.h"
 #include "tools/snapshot/timeline/lost_run.h"
 #include "tools/snapshot/timeline/recent.h"
 #include "tools/snapshot/timeline/way.h"
@@ -116,7 +117,9 @@ const struct catalog_backup *plan_backup_before(const struct catalog *c, size_t 
     for (size_t i = c->backup_count; i-- > 0;) {
         const struct catalog_backup *b = &c->backups[i];
 
-        if (b->damage != NULL || !is_before(&b->manifest, u, node))
+        if (b->damage != NULL || b->superseded || !is_before(&b->manifest, u, node))
+            continue;
+        if (u->wanted && generations_left_behind(c, b, u->time_ms))
             continue;
         if (b->owner == owner && !b->partial)
             return b;
@@ -172,6 +175,9 @@ static enum err backup_choose(struct planning *p)
         return err_set(ERR_NOT_FOUND, "%s holds no backup %s (cairn-snapshot list)", repository_path(c->repository), p->o->name);
     if (p->backup->damage != NULL)
         return err_set(ERR_CORRUPT, "backup %s is damaged: %s", p->backup->name, p->backup->damage);
+    if (p->plan->until.wanted && (p->backup->superseded || generations_left_behind(c, p->backup, p->plan->until.time_ms)))
+        return err_set(ERR_INVALID, "backup %s has writes of a region that was replaced: restore it without --until, or name another",
+                       p->backup->name);
     if (p->o->owner == NULL)
         p->owner = p->backup->owner;
     if (p->owner != p->backup->owner && (!p->plan->until.wanted || !is_continued_by(c, p->backup, p->owner)))

@@ -37,6 +37,8 @@ static void moments_collect(const struct catalog *c, size_t owner, struct buf *o
             continue;
         moment_add(out, c->histories[r->history].started_ms);
         moment_add(out, r->run.reached_ms + 1);
+        if (c->histories[r->history].superseded_ms != 0)
+            moment_add(out, c->histories[r->history].superseded_ms);
         for (size_t k = 0; k < r->notes.changes.count; k++) {
             const struct archive_change *change = &r->notes.changes.all[k];
 

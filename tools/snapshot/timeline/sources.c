@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "tools/snapshot/timeline/claims.h"
+#include "tools/snapshot/timeline/generations.h"
 #include "tools/snapshot/timeline/recent.h"
 #include "tools/snapshot/timeline/way.h"
 
@@ -118,10 +119,12 @@ static enum err source_aim(struct source_finder *f, struct source *s, size_t his
 /* ---- One node through its failovers ---- */
 
 /* A replica that is taken out of its cluster begins a history too, but with no slots and no data. */
-static bool is_successor(const struct source_finder *f, size_t history, const struct catalog_backup *b, size_t node)
+static bool is_successor(const struct source_finder *f, size_t history, const struct catalog_backup *b, size_t node, msec_t time_ms)
 {
     const struct catalog_history *h = &f->catalog->histories[history];
 
+    if (generations_superseded(h, time_ms))
+        return false;
     if (h->owner != f->owner || h->last_run == NULL || !catalog_continues(f->catalog, history, b, node))
         return false;
     return history == b->histories[node] || h->last_run->notes.node[0] == '\0' || h->last_run->notes.changes.count > 0;
@@ -135,13 +138,13 @@ static size_t master_at(const struct source_finder *f, const struct catalog_back
     lsn_t end;
 
     for (size_t i = 0; i < f->catalog->history_count; i++)
-        if (all[i].started_ms <= time_ms && is_successor(f, i, b, node) &&
+        if (all[i].started_ms <= time_ms && is_successor(f, i, b, node, time_ms) &&
             (last == CATALOG_NONE || all[i].started_ms > all[last].started_ms))
             last = i;
     if (last != CATALOG_NONE && all[last].last_run->run.reached_ms >= time_ms)
         return last;
     for (size_t i = 0; i < f->catalog->history_count; i++)
-        if (all[i].started_ms > time_ms && is_successor(f, i, b, node) &&
+        if (all[i].started_ms > time_ms && is_successor(f, i, b, node, time_ms) &&
             (last == CATALOG_NONE || catalog_descends(f->catalog, i, last, &end)) &&
             (next == CATALOG_NONE || all[i].started_ms < all[next].started_ms))
             next = i;

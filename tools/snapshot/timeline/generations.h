@@ -1,0 +1,27 @@
+/*
+ * generations.h - decides from when the log and the backups of a region no longer count, because the other region has become active.
+ *
+ * A region that was cut off may go on writing, electing masters, archiving and taking backups after a promotion. Neither its times nor its
+ * epochs can be compared with those of the promoted region, so only the generation decides.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_GENERATIONS_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_GENERATIONS_H
+
+#include "tools/snapshot/timeline/catalog.h"
+
+/* Notes what a run or a backup says about the generation of its history. */
+void generations_note(struct catalog_history *h, struct archive_generation generation);
+
+/* Sets superseded_ms of every history, and `superseded` of every backup. Their owners have been assigned. */
+void generations_settle(struct catalog *c);
+
+/* Whether another region was active at that time. INT64_MAX stands for the end of the archive. */
+static inline bool generations_superseded(const struct catalog_history *h, msec_t time_ms)
+{
+    return h->superseded_ms != 0 && time_ms >= h->superseded_ms;
+}
+
+/* Whether a backup has writes that the region which was active at that time never received. */
+bool generations_left_behind(const struct catalog *c, const struct catalog_backup *b, msec_t time_ms);
+
+#endif
