@@ -283,3 +283,12 @@ bool report_slot_is_mine(const struct cluster *c, slot_t slot)
 
     return owner != NULL && (owner == c->myself || owner == c->myself->master);
 }
+
+unsigned report_reachable_standby_nodes(const struct cluster *c)
+{
+    unsigned count = 0;
+
+    for (size_t i = 0; i < c->node_count; i++)
+        count += node_is_standby(c->nodes[i]) && !node_is(c->nodes[i], NODE_PFAIL | NODE_FAIL | NODE_NOADDR);
+    return count;
+}

@@ -105,4 +105,7 @@ enum err report_replicas(const struct cluster *c, struct slice id, unsigned clie
 /* Slots owned by this node or, on a replica, by its master: true and the owner's count for CLUSTER SLOT-STATS. */
 bool report_slot_is_mine(const struct cluster *c, slot_t slot);
 
+/* Includes this node if it is one. */
+unsigned report_reachable_standby_nodes(const struct cluster *c);
+
 #endif

@@ -12,6 +12,7 @@
 #include "cluster/report.h"
 #include "engine/set/slot_size.h"
 #include "server/cluster/cluster_service.h"
+#include "server/cluster/region_info.h"
 #include "server/cluster/slot_drop.h"
 #include "server/node/node.h"
 #include "server/stat/watch.h"
@@ -91,4 +92,6 @@ void cluster_info_add(struct watch *w, struct node *n)
     watch_gauge_add(w, "cluster_connections", bus_links, n);
     watch_section_add(w, "cluster", section, n);
     watch_section_add(w, "slots", slots_section, n);
+    watch_section_add(w, "region", region_info_write, n);
+    node_add_tick(n, region_info_tick, n);
 }

@@ -9,6 +9,7 @@
 
 #include "cluster/model/syncset.h"
 #include "server/cluster/cluster_service.h"
+#include "server/cluster/region_info.h"
 
 struct cluster_service {
     /* Set once */
@@ -35,6 +36,7 @@ struct cluster_service {
 
     pthread_mutex_t region_lock; /* no other lock is taken under it */
     struct region_status region;
+    struct region_lag region_lag;
 
     pthread_mutex_t lock;           /* recursive: EXEC holds it around its commands */
     pthread_mutex_t core_lock;      /* taken after lock and slots */

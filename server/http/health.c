@@ -108,11 +108,12 @@ void http_live(const struct http_request *r, struct http_answer *a)
 
 void http_ready(const struct http_request *r, struct http_answer *a)
 {
+    const bool is_standby = cluster_service_region(node_bus(r->node)).standby; /* it serves reads without its master */
     const char *why = why_not_ready(r->node);
 
-    if (why == NULL)
+    if (why == NULL && !is_standby)
         why = repair_why_not_ready(r->node);
-    if (why == NULL && node_replication(r->node) != NULL)
+    if (why == NULL && !is_standby && node_replication(r->node) != NULL)
         why = repl_why_not_ready(node_replication(r->node));
     if (why != NULL)
         a->status = UNAVAILABLE;

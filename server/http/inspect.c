@@ -137,7 +137,7 @@ static void put_node(const struct http_request *r, const struct cluster_map *map
         buf_append_format(out, first < last ? "%s%u-%u" : "%s%u", count > 0 ? "," : "", first, last);
         count += last - first + 1;
     }
-    buf_append_format(out, "\", \"slot_count\": %u}", count);
+    buf_append_format(out, "\", \"slot_count\": %u%s}", count, n->standby ? ", \"standby\": true" : "");
 }
 
 void http_cluster_nodes(const struct http_request *r, struct http_answer *a)

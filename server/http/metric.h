@@ -2,7 +2,7 @@
  * metric.h - a metric is a row: its name, where the value comes from, its help.
  *
  * The tables are in metrics.c (one number each, from INFO), metrics_redis.c (the same under the names that redis_exporter's dashboards
- * use), metrics_labelled.c (several samples with labels), metrics_group.c (replica groups) and metrics_repair.c.
+ * use), metrics_labelled.c (several samples with labels), metrics_group.c (replica groups), metrics_region.c and metrics_repair.c.
  */
 #ifndef CAIRN_SERVER_HTTP_METRIC_H
 #define CAIRN_SERVER_HTTP_METRIC_H
@@ -45,8 +45,8 @@ struct metric {
 
 extern const struct metric metrics_own[], metrics_redis[], metrics_labelled[], metrics_health[], metrics_group[];
 extern const size_t metrics_own_count, metrics_redis_count, metrics_labelled_count, metrics_health_count, metrics_group_count;
-extern const struct metric metrics_repair[];
-extern const size_t metrics_repair_count;
+extern const struct metric metrics_region[], metrics_repair[];
+extern const size_t metrics_region_count, metrics_repair_count;
 
 /*
  * One sample: sample_begin, any number of sample_label, sample_end.

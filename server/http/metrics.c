@@ -346,6 +346,7 @@ void http_metrics(const struct http_request *r, struct http_answer *a)
     write_metrics(&s, metrics_own, metrics_own_count);
     write_metrics(&s, metrics_labelled, metrics_labelled_count);
     write_metrics(&s, metrics_group, metrics_group_count);
+    write_metrics(&s, metrics_region, metrics_region_count);
     write_metrics(&s, metrics_repair, metrics_repair_count);
     write_metrics(&s, metrics_redis, metrics_redis_count);
     free(s.commands);

@@ -118,6 +118,7 @@ static const struct {
     {"cluster", "Cluster", BY_DEFAULT, info_cluster},
     {"group", "Group", BY_DEFAULT, NULL},
     {"proxy", "Proxy", BY_DEFAULT, NULL},
+    {"region", "Region", BY_DEFAULT, NULL},
     {"keyspace", "Keyspace", BY_DEFAULT, info_keyspace},
     {"archive", "Archive", BY_DEFAULT, NULL},
     {"backup", "Backup", BY_DEFAULT, NULL},
@@ -150,13 +151,17 @@ void info_text(struct node *n, const struct slice *wanted, size_t count, struct 
     for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
         bool needs_group = strcmp(sections[i].name, "group") == 0 || strcmp(sections[i].name, "proxy") == 0;
         bool needs_cluster = strcmp(sections[i].name, "repair") == 0;
+        size_t before = out->size, body;
 
         if (!is_wanted(i, wanted, count) || (needs_group && !node_is_group(n)) || (needs_cluster && !node_is_cluster(n)))
             continue;
         if (out->size > begin)
             buf_append_str(out, "\r\n");
         LINE(out, "# %s", sections[i].title);
+        body = out->size;
         if (!watch_section(node_watch(n), sections[i].name, out) && sections[i].write != NULL)
             sections[i].write(n, out);
+        if (out->size == body && strcmp(sections[i].name, "region") == 0) /* the node has none */
+            out->size = before;
     }
 }

@@ -24,7 +24,7 @@
 #include "server/stat/slowlog.h"
 #include "server/stat/trend.h"
 
-enum { RATE_SAMPLES = 16, MEMORY_EVERY_TICKS = 10, GAUGES_MAX = 64, SECTIONS_MAX = 16 };
+enum { RATE_SAMPLES = 16, MEMORY_EVERY_TICKS = 10, GAUGES_MAX = 64, SECTIONS_MAX = 24 };
 
 struct gauge {
     const char *name;

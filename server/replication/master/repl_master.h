@@ -56,6 +56,13 @@ bool repl_catch_up(struct repl *r, struct repl_catch_up *state) WARN_UNUSED;
 /* Logs each replica that has not. */
 void repl_catch_up_report(struct repl *r, const struct repl_catch_up *state);
 
+/* The standby nodes that take the stream and have acknowledged in the last seconds. */
+struct repl_standby_links {
+    unsigned online;
+    msec_t data_time_ms; /* the Unix time until which the most advanced one has the data; 0: none has said so */
+};
+struct repl_standby_links repl_standby_links(struct repl *r);
+
 /* ---- For replication ---- */
 
 void repl_master_open(struct repl *r);

@@ -7,6 +7,7 @@
  */
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/num.h"
 #include "server/client/clients.h"
@@ -84,4 +85,21 @@ void repl_standby_tick(struct repl *r, msec_t now_ms)
     end_costly_copies(r);
     if (!node_is_replica(r->node))
         update_log_needed(r, repl_region(r).standby_copies, now_ms);
+}
+
+struct repl_standby_links repl_standby_links(struct repl *r)
+{
+    const msec_t now_ms = clock_steady_ms();
+    struct repl_standby_links links = {0};
+
+    pthread_mutex_lock(&r->list.lock);
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next) {
+        if (p->gone || !p->standby || p->state != REPLICA_ONLINE || now_ms - p->acked_ms > HEARD_MS)
+            continue;
+        links.online++;
+        if (p->condition.data_ms > links.data_time_ms)
+            links.data_time_ms = p->condition.data_ms;
+    }
+    pthread_mutex_unlock(&r->list.lock);
+    return links;
 }

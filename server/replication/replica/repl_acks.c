@@ -22,6 +22,8 @@
 #include "server/replication/replica/apply_progress.h"
 #include "server/replication/replica/repl_apply_threads.h"
 #include "server/replication/replica/replica_priv.h"
+#include "server/replication/state/repl_holdings.h"
+#include "server/replication/state/repl_region.h"
 
 enum { ACK_MS = 1000, SYNC_SAMPLE_MS = 40, ASYNC_SAMPLE_MS = 500 };
 
@@ -57,6 +59,7 @@ static enum err send_ack(struct repl_acks *a, const struct sync_grant *grant)
 {
     const bool to_cairn = a->repl->replica->master_is_cairn;
     const msec_t busy_ms = atomic_exchange(&a->unreported_busy_ms, 0);
+    const msec_t data_ms = repl_region(a->repl).standby ? repl_holdings_status(a->repl).data_time_ms : 0;
     const struct {
         const char *name;
         int64_t value;
@@ -69,6 +72,7 @@ static enum err send_ack(struct repl_acks *a, const struct sync_grant *grant)
         {"BUSY", busy_ms, a->synchronous && busy_ms > 0},
         {"HEALTH", node_health(a->repl->node), to_cairn},
         {"INCOMPLETE", 1, to_cairn && repl_is_incomplete(a->repl)},
+        {"DATATIME", data_ms, to_cairn && data_ms > 0},
     };
     size_t count = 0;
 

@@ -61,6 +61,8 @@ static void ack_field_take(struct repl_ack *ack, struct slice name, struct slice
 {
     uint64_t number;
 
+    if (slice_is(name, "datatime") && num_parse_u64(value, &number) && number <= INT64_MAX)
+        ack->condition.data_ms = (msec_t)number;
     if (!num_parse_u64(value, &number) || number > UINT32_MAX)
         return;
     if (slice_is(name, "health")) {

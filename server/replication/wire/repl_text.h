@@ -60,6 +60,7 @@ struct repl_condition {
     bool is_known;      /* Redis and older versions say nothing */
     bool is_incomplete; /* it lacks a change */
     uint32_t health;    /* enum health_cause */
+    msec_t data_ms;     /* of a standby node: the Unix time of its holdings; otherwise 0 */
 };
 
 /* "REPLCONF ACK <offset> [FACK <offset> [BEAT <n> LEASE <ms>] [<name> <n>]...]" as words. False: it is something else, or no number. */
