@@ -31,6 +31,7 @@ static const struct selection {
     {"failover", "cluster: Taking over the master", NULL, NULL},
     {"failover", "cluster: Manual failover timed out", NULL, NULL},
     {"failover", "cluster: Asking replica ", NULL, NULL},
+    {"region", "cluster: Region ", " is active in generation ", ". This node"},
     {"failover", "group_master_", NULL, NULL},
     {"failover", "lost_writes_saved ", NULL, NULL},
     {"replication", "primary_now ", NULL, NULL},

@@ -8,18 +8,19 @@ import {mapOf, ReplyError} from "./resp.js";
 export const SLOTS = 16384;
 const ASKED_AT_ONCE = 8;
 const FAILED_NODE_MS = 500; // how long to wait for a node that the cluster has marked as failed
+export const STANDBY_LAG_MAX_S = 60; // as in the alert CairnStandbyLate
 
 /**
  * "down": the cluster has marked the node as failed. "unreachable": it has not, but the node does not answer this page.
  * "no permission": the node answers, but refuses INFO. "unknown": the page cannot ask the cluster.
  * @typedef {"online" | "loading" | "syncing" | "no link to master" | "damaged" | "lost its data" | "down" | "unreachable"
- *     | "no permission" | "unknown" | "stalled" | "no second copy" | "waiting" | "sick"} State
+ *     | "no permission" | "unknown" | "stalled" | "no second copy" | "waiting" | "sick" | "lagging"} State
  *
  * @typedef {object} Node
  * @property {string} id
  * @property {string} address
  * @property {string} [zone] as the cluster lists it, which it also does for a node that is down
- * @property {string} role "master" or "replica"; in a replica group also "witness" or "joining"
+ * @property {string} role "master", "replica" or "standby"; in a replica group also "witness" or "joining"
  * @property {State} state
  * @property {string} reason why the node reported no figures; "" if it did
  * @property {number} shard its place in the list of shards
@@ -56,6 +57,12 @@ export function hasReported(node) {
 /** NaN if the node did not report it. @param {Node} node @param {string} field */
 export function figure(node, field) {
     return Number(node.info.get(field));
+}
+
+/** How many seconds the standby is behind the node's shard; NaN if the node does not say. @param {Node} node */
+export function standbyLag(node) {
+    const seconds = figure(node, "region_lag_seconds");
+    return seconds >= 0 ? seconds : NaN;
 }
 
 /** Keys in all databases. @param {Node} node */
@@ -95,7 +102,9 @@ function stateOf(info) {
         return masterStateOf(info);
     if (info.get("master_sync_in_progress") === "1")
         return "syncing";
-    return info.get("master_link_status") === "down" ? "no link to master" : "online";
+    if (info.get("master_link_status") === "down")
+        return "no link to master";
+    return Number(info.get("region_lag_seconds")) > STANDBY_LAG_MAX_S ? "lagging" : "online";
 }
 
 const INFO = ["INFO", "default", "events", "history"];
@@ -111,6 +120,8 @@ export class Cluster {
     state = "";
     /** @type {Map<string, string>} INFO group of the node that served this page. */
     group = new Map();
+    /** @type {Map<string, string>} INFO region of that node. */
+    region = new Map();
     /** @type {Node[]} */
     nodes = [];
     /** The shard that has the slot; -1: none. */
@@ -161,7 +172,7 @@ export class Cluster {
     async refresh(slots) {
         let replies;
         try {
-            replies = await run("", [["CLUSTER", "SHARDS"], ["CLUSTER", "INFO"], ["INFO", "cluster", "group"]]);
+            replies = await run("", [["CLUSTER", "SHARDS"], ["CLUSTER", "INFO"], ["INFO", "cluster", "group", "region", "standby"]]);
             this.needsUser = false;
         } catch (e) {
             this.needsUser = !isSignedIn() && e instanceof HttpError && (e.status === 401 || /^(NOAUTH|WRONGPASS)/.test(e.message));
@@ -169,6 +180,7 @@ export class Cluster {
         }
         const [shards, state, info] = replies;
         const refusal = [shards, state].find((reply) => reply instanceof ReplyError);
+        this.region = new Map([...infoFields(String(info))].filter(([name]) => name.startsWith("region_")));
         if (infoFields(String(info)).has("group_name"))
             return this.#refreshGroup(infoFields(String(info)));
         if (refusal?.text.includes("cluster support disabled") || infoFields(String(info)).get("cluster_enabled") === "0")
@@ -176,6 +188,7 @@ export class Cluster {
         if (refusal !== undefined)
             return this.#forget(refusal.text);
         const {nodes, owner} = readShards(/** @type {any[]} */ (shards));
+        addStandbyNodes(nodes, infoFields(String(info)));
         await findSlotOwners(nodes);
         const waiting = [...nodes];
         /** @type {Map<Node, import("./resp.js").Reply[]>} */
@@ -197,6 +210,7 @@ export class Cluster {
     #forget(problem) {
         this.mode = "unknown";
         this.problem = problem;
+        this.region = new Map();
         this.state = "";
         this.#takeNodes(this.nodes.map((n) => ({...n, state: "unknown", reason: "", offset: NaN, info: new Map()})));
         this.#takeMoves([undefined]);
@@ -261,11 +275,35 @@ export class Cluster {
     }
 }
 
+/** @param {string} line of INFO, as "name=value,name=value" */
+function partsOf(line) {
+    return Object.fromEntries(line.split(",").map((part) => part.split("=")));
+}
+
+/** @param {string} host @param {string | number} port */
+function addressOf(host, port) {
+    return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
+/** Only the CLUSTER SHARDS of a standby node lists them. @param {Node[]} nodes @param {Map<string, string>} info with INFO standby */
+function addStandbyNodes(nodes, info) {
+    for (const [, line] of [...info].filter(([name]) => /^standby_node\d+$/.test(name))) {
+        const {id, ip, port, tls_port, master, state} = partsOf(line), listed = nodes.find((n) => n.id === id);
+        if (listed !== undefined)
+            listed.role = "standby";
+        else
+            nodes.push({id, address: addressOf(ip, port === "0" ? tls_port : port), role: "standby",
+                state: state === "reachable" ? "online" : "down", reason: "",
+                shard: nodes.find((n) => n.id === master)?.shard ?? nodes.length, slots: 0, offset: NaN, info: new Map()});
+    }
+}
+
 /** A node without an id has never answered. @param {string} line of INFO group @returns {Node} */
 function readGroupNode(line) {
-    const {id, address, role, reachable, offset} = Object.fromEntries(line.split(",").map((part) => part.split("=")));
+    const {id, address, role, reachable, offset, standby} = partsOf(line);
     const down = id === "" || (reachable === "0" && role !== "joining");
-    return {id, address, role, state: down ? "down" : "online", reason: "", shard: 0, slots: 0, offset: Number(offset), info: new Map()};
+    return {id, address, role: standby === "1" ? "standby" : role, state: down ? "down" : "online", reason: "", shard: 0, slots: 0,
+        offset: Number(offset), info: new Map()};
 }
 
 /** Shards are numbered by their first slot, so that a failover changes neither their order nor their colour. @param {any[]} reply */
@@ -283,7 +321,7 @@ function readShards(reply) {
         }
         for (const fields of shard.get("nodes").map(mapOf)) {
             const host = fields.get("endpoint") || fields.get("ip"), port = fields.get("port") ?? fields.get("tls-port");
-            nodes.push({id: fields.get("id"), address: `${host.includes(":") ? `[${host}]` : host}:${port}`, role: fields.get("role"),
+            nodes.push({id: fields.get("id"), address: addressOf(host, port), role: fields.get("role"),
                 state: fields.get("health").startsWith("fail") ? "down" : "online", reason: "", shard: number,
                 zone: fields.get("availability-zone"),
                 slots: fields.get("role") === "master" ? slots : 0, offset: fields.get("replication-offset"), info: new Map()});

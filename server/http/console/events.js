@@ -24,6 +24,7 @@ const SENTENCES = [
     [/^lost_writes_saved file=(.*) from=.* commands=(\d+).*/, "The new master lacks $2 writes, which were saved in $1.", "bad"],
     [/^group_master_began term=(\d+)/, "The node serves as the master of the group, in term $1.", "good"],
     [/^group_master_ended .*clients_closed=(\d+)/, "The node has stopped serving as the master (clients closed: $1).", "warning"],
+    [/^cluster: Region (\S+) is active in generation (\d+).*/, "The region $1 is active, in generation $2.", ""],
     [/^primary_now .*/, "The node became a master.", ""],
     [/^replica_of address=(.*)/, "The node became a replica of $1.", ""],
     [/^primary_copy_in_place .*/, "A full sync finished.", ""],

@@ -1,11 +1,11 @@
 // @ts-check
 // nodes.js - the table of nodes, grouped by shard, with each shard's master first.
 import {failover} from "./actions.js";
-import {figure, hasReported, isSynchronous, keysOf} from "./cluster.js";
+import {figure, hasReported, isSynchronous, keysOf, standbyLag} from "./cluster.js";
 import {isSignedIn} from "./connection.js";
 import {ownerColour} from "./slot_map.js";
 import {severityOf} from "./summary.js";
-import {button, byId, bytes, count, element, fill, measured, unknown} from "./text.js";
+import {button, byId, bytes, count, element, fill, measured, seconds, unknown} from "./text.js";
 
 /** @typedef {import("./cluster.js").Cluster} Cluster */
 /** @typedef {import("./cluster.js").Node} Node */
@@ -13,6 +13,10 @@ import {button, byId, bytes, count, element, fill, measured, unknown} from "./te
 /** @param {Cluster} cluster @param {Node} n */
 function behind(cluster, n) {
     const master = cluster.master(n.shard);
+    if (n.role === "standby" && hasReported(n))
+        return Number.isNaN(standbyLag(n)) ? "" : seconds(standbyLag(n));
+    if (n.role === "standby") // no copy is ahead of the one that the master reports
+        return measured(master === undefined ? NaN : standbyLag(master), (lag) => `≥ ${seconds(lag)}`);
     if (n.role !== "replica" || master === undefined || master === n)
         return "";
     return measured(hasReported(n) && hasReported(master) ? Math.max(0, master.offset - n.offset) : NaN, bytes);
@@ -20,8 +24,10 @@ function behind(cluster, n) {
 
 /** @param {Node} n */
 function membership(n) {
-    if (n.role === "witness")
+    if (n.role === "witness" || n.info.get("role") === "witness")
         return "holds no data";
+    if (n.role === "standby")
+        return n.info.get("role") === "master" ? "spare" : n.info.get("region_waiting_reason") ?? "";
     if (!isSynchronous(n.info))
         return "";
     if (n.info.get("sync_is_member") !== "1")
@@ -64,7 +70,7 @@ function latency(microseconds) {
 
 /** @param {Cluster} cluster @param {Record<string, number>} roundTrips */
 export function drawNodes(cluster, roundTrips) {
-    const rank = (/** @type {Node} */ n) => cluster.master(n.shard) === n ? 0 : n.role === "replica" ? 1 : 2;
+    const rank = (/** @type {Node} */ n) => cluster.master(n.shard) === n ? 0 : n.role === "replica" ? 1 : n.role === "standby" ? 3 : 2;
     const nodes = [...cluster.nodes].sort((a, b) => a.shard - b.shard || rank(a) - rank(b)
         || a.address.localeCompare(b.address, "en", {numeric: true}));
     const begins = (/** @type {number} */ i) => nodes[i].shard !== nodes[i - 1]?.shard;

@@ -1,7 +1,7 @@
 // @ts-check
 // summary.js - the line at the top of the page and the totals below it. It is green only if every node was seen to be well.
-import {figure, isSynchronous, keysOf, SLOTS} from "./cluster.js";
-import {byId, bytes, count, element, several, unknown} from "./text.js";
+import {figure, isSynchronous, keysOf, SLOTS, STANDBY_LAG_MAX_S, standbyLag} from "./cluster.js";
+import {byId, bytes, count, element, seconds, several, unknown} from "./text.js";
 
 /** @typedef {import("./cluster.js").Cluster} Cluster */
 /** @typedef {import("./cluster.js").Node} Node */
@@ -88,8 +88,9 @@ function total(name, nodes, read, show) {
 function nodesTile(cluster) {
     if (cluster.mode === "unknown")
         return tile("Nodes", unknown());
-    const up = cluster.nodes.filter((n) => n.state !== "down" && n.state !== "unreachable");
-    const masters = up.filter((n) => n.role === "master").length, absent = cluster.nodes.filter((n) => !up.includes(n));
+    const active = cluster.nodes.filter((n) => n.role !== "standby");
+    const up = active.filter((n) => n.state !== "down" && n.state !== "unreachable");
+    const masters = up.filter((n) => n.role === "master").length, absent = active.filter((n) => !up.includes(n));
     return tile("Nodes", `${several(masters, "master")}, ${several(up.length - masters, "replica")}`, troubles(absent),
         absent.length > 0 ? "bad" : "");
 }
@@ -118,7 +119,8 @@ function syncTiles(cluster) {
 /** @param {Cluster} cluster */
 function groupTiles(cluster) {
     const field = (/** @type {string} */ name) => cluster.group.get(`group_${name}`) ?? "";
-    const copies = cluster.master(0)?.info.get("sync_members"), dataNodes = cluster.nodes.filter((n) => n.role !== "witness").length;
+    const copies = cluster.master(0)?.info.get("sync_members");
+    const dataNodes = cluster.nodes.filter((n) => n.role !== "witness" && n.role !== "standby").length;
     return [field("state") === "ok" ? tile("Master", field("master"), `term ${field("term")}`) : tile("Master", "none", "", "bad"),
         tile("Nodes", `${field("nodes_reachable")} of ${field("nodes")}`, `a majority is ${field("quorum")}`,
             field("nodes_reachable") === field("nodes") ? "" : "bad"),
@@ -126,15 +128,44 @@ function groupTiles(cluster) {
             Number(copies) < dataNodes ? "warning" : "")];
 }
 
+/** The lag of the shard whose best standby copy is furthest behind; NaN if some shard's is unknown. @param {Cluster} cluster */
+function greatestLag(cluster) {
+    const shards = cluster.mode === "group" ? [0] : cluster.masters().filter((n) => n.slots > 0).map((n) => n.shard);
+    const lag = Math.max(...shards.map((shard) =>
+        Math.min(...cluster.nodes.filter((n) => n.shard === shard).map(standbyLag).filter((s) => !Number.isNaN(s)))));
+    return Number.isFinite(lag) ? lag : NaN;
+}
+
+/** No tiles without a standby. @param {Cluster} cluster */
+function regionTiles(cluster) {
+    const standby = cluster.nodes.filter((n) => n.role === "standby"), lag = greatestLag(cluster);
+    if (standby.length === 0 || cluster.region.size === 0)
+        return [];
+    return [tile("Active region", cluster.region.get("region_active") ?? "", `this page is from ${cluster.region.get("region_name")}`),
+        tile("Standby lag", Number.isNaN(lag) ? unknown() : seconds(lag), troubles(standby) || several(standby.length, "node"),
+            lag > STANDBY_LAG_MAX_S ? "bad" : "")];
+}
+
+/** A standby node cannot tell a lost region from a cut link. @param {Cluster} cluster @returns {[string, string]} */
+function verdictWithRegions(cluster) {
+    const [text, severity] = verdict(cluster), lag = greatestLag(cluster);
+    const isSilent = cluster.nodes.every((n) => n.role === "standby" || n.state === "down" || n.state === "unreachable");
+    if (cluster.region.get("region_role") === "standby" && isSilent)
+        return [`The active region ${cluster.region.get("region_active")} does not answer: it is down, or the link is cut.`, "bad"];
+    if (severity === "good" && lag > STANDBY_LAG_MAX_S)
+        return [`${text}, but its standby is more than ${STANDBY_LAG_MAX_S} seconds behind.`, "warning"];
+    return [text, severity];
+}
+
 /** @param {Cluster} cluster */
 export function drawSummary(cluster) {
-    const [text, severity] = verdict(cluster), line = byId("state");
+    const [text, severity] = verdictWithRegions(cluster), line = byId("state");
     if (line.textContent !== text) // a screen reader announces every change
         line.textContent = text;
     line.className = severity;
     const topology = cluster.mode === "group" ? groupTiles(cluster)
         : [nodesTile(cluster), ...(cluster.mode === "standalone" ? [] : [slotsTile(cluster)]), ...syncTiles(cluster)];
-    byId("figures").replaceChildren(...topology, total("Keys", cluster.masters(), keysOf, count),
+    byId("figures").replaceChildren(...topology, ...regionTiles(cluster), total("Keys", cluster.masters(), keysOf, count),
         total("Memory", cluster.nodes, (n) => figure(n, "used_memory"), bytes),
         total("On disk", cluster.nodes, (n) => figure(n, "store_sst_bytes") + figure(n, "wal_bytes"), bytes));
 }

@@ -111,3 +111,8 @@ export function fill(id, rows, nothing) {
     if (focused !== undefined)
         [...table.querySelectorAll("button")].find((b) => b.dataset.key === focused)?.focus();
 }
+
+/** @param {number} n */
+export function seconds(n) {
+    return `${n < 10 ? n.toFixed(1) : count(n)} s`;
+}
