@@ -29,7 +29,9 @@ groups:
           runbook: docs/monitoring.md#cairnstallsrecur
 
       - alert: CairnClusterDown
-        expr: cairn_cluster_state == 0 unless on (cluster, instance) redis_up == 0
+        expr: >
+          cairn_cluster_state == 0 unless on (cluster, instance) redis_up == 0
+          unless on (cluster, instance) cairn_region_info{role="standby"}
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -37,7 +39,9 @@ groups:
           runbook: docs/monitoring.md#cairnclusterdown
 
       - alert: CairnSlotsNotServed
-        expr: cairn_cluster_slots_ok < 16384 unless on (cluster, instance) redis_up == 0
+        expr: >
+          cairn_cluster_slots_ok < 16384 unless on (cluster, instance) redis_up == 0
+          unless on (cluster, instance) cairn_region_info{role="standby"}
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -187,15 +191,17 @@ groups:
         expr: >
           cairn_replicas_connected == 0
           and on (cluster, instance) cairn_node_info{role="master"}
-          and on (cluster) cairn_node_info{role="slave"}
+          and on (cluster) (cairn_node_info{role="slave"} unless on (cluster, instance) cairn_region_info{role="standby"})
+          unless on (cluster, instance) cairn_region_info{role="standby"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no replica: nobody takes over if it fails"
           runbook: docs/monitoring.md#cairnmasterwithoutreplica
 
+      # CairnStandbyLate covers standby nodes.
       - alert: CairnReplicaLinkDown
-        expr: cairn_master_link_up == 0 and cairn_master_sync_running == 0
+        expr: cairn_master_link_up == 0 and cairn_master_sync_running == 0 unless on (cluster, instance) cairn_region_info{role="standby"}
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -284,7 +290,7 @@ groups:
           runbook: docs/monitoring.md#cairnfailover
 
       - alert: CairnGroupDown
-        expr: max by (cluster) (cairn_group_state) == 0
+        expr: max by (cluster) (cairn_group_state unless on (cluster, instance) cairn_region_info{role="standby"}) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -292,7 +298,9 @@ groups:
           runbook: docs/monitoring.md#cairngroupdown
 
       - alert: CairnGroupIncomplete
-        expr: min by (cluster) (cairn_group_complete) == 0 and max by (cluster) (cairn_group_state) == 1
+        expr: >
+          min by (cluster) (cairn_group_complete unless on (cluster, instance) cairn_region_info{role="standby"}) == 0
+          and max by (cluster) (cairn_group_state) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -313,3 +321,29 @@ groups:
         annotations:
           summary: "The replica group {{ $labels.cluster }} has a new master"
           runbook: docs/monitoring.md#cairngroupfailover
+
+      # The state changes for a moment with each new attempt, and its reason is a label.
+      - alert: CairnSelfRepairBlocked
+        expr: max by (cluster, instance) (max_over_time(cairn_self_repair_info{state="blocked"}[2m]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Self-repair of {{ $labels.cluster }} needs an operator. INFO repair on {{ $labels.instance }} says why"
+          runbook: docs/monitoring.md#cairnselfrepairblocked
+
+      # Masters and standby nodes both report the lag, so a Prometheus that reaches only one region sees it too.
+      - alert: CairnStandbyLate
+        expr: cairn_region_lag_seconds > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby of the shard of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
+          runbook: docs/monitoring.md#cairnstandbylate
+
+      - alert: CairnBothRegionsActive
+        expr: count by (cluster) (count by (cluster, name) (cairn_region_info{role="active"})) > 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Both regions of {{ $labels.cluster }} are active, and the writes to one of them will be lost"
+          runbook: docs/monitoring.md#cairnbothregionsactive

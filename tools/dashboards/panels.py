@@ -58,6 +58,23 @@ def on_masters(query: str) -> str:
     return f'{query} and on (instance) cairn_node_info{{{C}, role="master"}}'
 
 
+def not_on_standby(query: str) -> str:
+    """What a standby node thinks of the active region depends on the link between them."""
+    return f'{query} unless on (cluster, instance) cairn_region_info{{{C}, role="standby"}}'
+
+
+def in_region(role: str, metric: str) -> str:
+    return f'{metric}{{{C}}} and on (cluster, instance) cairn_region_info{{{C}, role="{role}"}}'
+
+
+def lowest(metric: str) -> str:
+    return "min(" + not_on_standby(f"{metric}{{{C}}}") + ")"
+
+
+def nodes_in_role(role: str) -> str:
+    return or_zero("count(" + not_on_standby(f'cairn_node_info{{{C}, role="{role}"}}') + ")")
+
+
 def sync_state(state: str) -> str:
     """1 for each master that is in this state, and 0 for the others."""
     return "max by (instance) (" + on_masters(f'cairn_sync_state{{{C}, state="{state}"}}') + ")"
@@ -71,12 +88,12 @@ ZERO_IS_GOOD = ("green", {1: "red"})
 
 CLUSTER = [
     Row("Now", [
-        Panel("Cluster", "short", {"": f"min(cairn_cluster_state{{{C}}})"}, "The worst state that any answering node reports.", "stat",
+        Panel("Cluster", "short", {"": lowest("cairn_cluster_state")}, "The worst state that any answering node reports.", "stat",
               UP_DOWN, 3),
-        Panel("Slots served", "none", {"": f"min(cairn_cluster_slots_ok{{{C}}})"}, "There are 16384 slots.", "stat", width=3,
+        Panel("Slots served", "none", {"": lowest("cairn_cluster_slots_ok")}, "There are 16384 slots.", "stat", width=3,
               colours=("red", {16384: "green"})),
-        Panel("Masters", "short", {"": or_zero(f'count(cairn_node_info{{{C}, role="master"}})')}, "Those that answer.", "stat", width=3),
-        Panel("Replicas", "short", {"": or_zero(f'count(cairn_node_info{{{C}, role="slave"}})')}, "Those that answer.", "stat", width=3),
+        Panel("Masters", "short", {"": nodes_in_role("master")}, "Those that answer.", "stat", width=3),
+        Panel("Replicas", "short", {"": nodes_in_role("slave")}, "Those that answer.", "stat", width=3),
         Panel("Nodes not answering", "short", {"": f"sum(1 - up{{{C}, {UP}}})"}, "Nodes that Prometheus cannot scrape.", "stat", width=3,
               colours=ZERO_IS_GOOD),
         Panel("Failed nodes", "short", {"": or_zero(f"count(max by (node) (1 - cairn_cluster_node_up{{{C}}}) > 0)")},
@@ -296,7 +313,7 @@ GROUP = [
     Row("Now", [
         Panel("Group", "short", {"": f"min(max by (cluster) (cairn_group_state{{{C}}}) * (1 - {GROUP_STALLED}))"},
               "Whether the group has a master that can commit.", "stat", UP_DOWN, 4),
-        Panel("All nodes in place", "short", {"": f"min(cairn_group_complete{{{C}}})"}, "INFO group says what the group is waiting for.",
+        Panel("All nodes in place", "short", {"": lowest("cairn_group_complete")}, "INFO group says what the group is waiting for.",
               "stat", {0: ("waiting", "orange"), 1: ("yes", "green")}, 4),
         Panel("Nodes above a majority", "short",
               {"": f"min(max by (cluster) (cairn_group_nodes_reachable{{{C}}} - cairn_group_quorum{{{C}}}))"},
@@ -324,9 +341,37 @@ GROUP = [
     ]),
 ]
 
+ACTIVE_REGIONS = f'count by (cluster) (count by (cluster, name) (cairn_region_info{{{C}, role="active"}}))'
+UNREACHABLE_STANDBY = f"cairn_region_standby_nodes{{{C}}} - cairn_region_standby_nodes_reachable{{{C}}}"
+
+REGIONS = [
+    Row("Now", [
+        Panel("Active regions", "short", {"": f"max({ACTIVE_REGIONS})"},
+              "With two, the old region has not heard of a promotion, and its writes will be lost.", "stat", colours=("green", {2: "red"})),
+        Panel("Greatest lag", "s", {"": f"max(cairn_region_lag_seconds{{{C}}})"}, "A promotion would lose up to this much of the writes.",
+              "stat", colours=("green", {5: "orange", 60: "red"})),
+        Panel("Unreachable standby nodes", "short", {"": f"max({UNREACHABLE_STANDBY})"}, "According to the node that reaches the fewest.",
+              "stat", colours=ZERO_IS_GOOD),
+    ]),
+    Row("Lag of each shard", [
+        Panel("Seen from the masters", "s", {"{{instance}}": in_region("active", "cairn_region_lag_seconds")},
+              "Of the most advanced standby copy, which reports once a second.", width=12),
+        Panel("Seen from the standby", "s", {"{{instance}}": in_region("standby", "cairn_region_lag_seconds")},
+              "This includes the difference between the clocks of the regions.", width=12),
+    ]),
+    Row("Nodes", [
+        Panel("Nodes by region", "short", {"{{name}}: {{role}}": f"count by (name, role) (cairn_region_info{{{C}}})"}),
+        Panel("Standby copies online", "short",
+              {"{{instance}}": on_masters(in_region("active", "cairn_region_standby_copies_online"))}),
+        Panel("Slots that a standby node waits to give up", "short", {"{{instance}}": f"cairn_region_waiting_slots{{{C}}}"},
+              "It applies nothing until another standby node has them. INFO region gives the reason."),
+    ]),
+]
+
 DASHBOARDS = {
     "cluster": ("Cairn: cluster", CLUSTER),
     "group": ("Cairn: replica group", GROUP),
     "node": ("Cairn: node", NODE),
+    "regions": ("Cairn: regions", REGIONS),
     "storage": ("Cairn: storage", STORAGE),
 }

@@ -40,7 +40,7 @@ def _() -> None:
             equal((health["role"], health["group_state"]), (role, "ok"))
         equal([name for name in master.info("group") if not name[-1].isdigit() and f"`{name}`" not in text_of("docs/monitoring.md")], [])
         equal(ask(master, "SET", "a", 1), "OK")
-        for _, title, query in panels(of_group=True):
+        for _, title, query in panels(["group"]):
             wait_until(lambda: prometheus.query(query), 60, f"data in the panel {title}", step=0.5)
         equal(ask(replica, "CONFIG", "SET", "maxdata", "1gb", "notify-keyspace-events", "KEA"), "OK")
         wait_for_alerts("SettingsDiffer")

@@ -94,12 +94,10 @@ class Prometheus:
             return {(a["labels"]["alertname"], a["labels"].get("instance", "")) for a in json.load(answer)}
 
 
-def panels(of_group=False):
-    """[(dashboard, panel, query)] for a cluster or a replica group, with the variables filled in: everything, and a minute for rates."""
+def panels(dashboards=("cluster", "node", "storage")):
+    """[(dashboard, panel, query)] of these dashboards, with the variables filled in: everything, and a minute for rates."""
     found = []
-    for name in sorted(os.listdir(FOLDER)):
-        if not name.endswith(".json") or (name == "group.json") != of_group:
-            continue
+    for name in (f"{dashboard}.json" for dashboard in dashboards):
         for panel in json.loads(_read(name))["panels"]:
             for target in panel.get("targets", []):
                 query = re.sub(r"\$(cluster|node)\b", ".*", target["expr"]).replace("$__rate_interval", "1m")

@@ -90,3 +90,20 @@ def _() -> None:
 def _() -> None:
     series = {'cairn_certificate_expires_in_seconds{certificate="ca"}': f"{20 * 86400}-86400x20 0x3 {90 * 86400}x3"}
     expect("CairnCertificateExpires", series, {5: False, 8: True, 23: True, 26: False}, step="d")
+
+
+@test("the alert about self-repair fires when it stays blocked, also through its new attempts")
+def _() -> None:
+    series = {'cairn_self_repair_info{state="blocked"}': "1x3 stale _x10 1x6 stale 1x8 stale _x10"}
+    expect("CairnSelfRepairBlocked", series, {12: False, 28: True, 38: False})
+
+
+@test("alerts fire for a late standby and for two active regions, but not for what a standby node thinks of its group")
+def _() -> None:
+    expect("CairnStandbyLate", {"cairn_region_lag_seconds": "1x5 1+60x10 1x5"}, {7: False, 12: True, 19: False})
+    series = {'cairn_region_info{name="east",role="active"}': "1x20 stale",
+              'cairn_region_info{cluster="main",instance="other",name="west",role="active"}': "_x10 1x20"}
+    expect("CairnBothRegionsActive", series, {8: False, 14: True, 25: False})
+    standby = {'cairn_region_info{role="standby"}': "1x20", "cairn_group_state": "0x20", "cairn_group_complete": "0x20"}
+    expect("CairnGroupDown", standby, {15: False})
+    expect("CairnGroupIncomplete", {**standby, 'cairn_group_state{cluster="main",instance="other"}': "1x20"}, {15: False})

@@ -105,7 +105,7 @@ def _() -> None:
     needs_prometheus()
     cluster = Cluster(create=False)
     cluster.nodes = [Server(cluster=True, **http.with_port()) for _ in range(3)]
-    shown = {name: panel for name, panel in stat_panels().items() if not name.startswith("group")}     # see test_group_monitoring.py
+    shown = {name: panel for name, panel in stat_panels().items() if not name.startswith(("group", "regions"))}     # these have own tests
     with cluster, Prometheus(cluster.nodes) as prometheus:
         def red_values() -> dict[str, int]:
             counts = {name: colours(prometheus, panel).count("red") for name, panel in shown.items()}
