@@ -65,9 +65,16 @@ room(cluster
         plan/shares.c
         region/activation.c
         region/adoption.c
+        region/attempt_check.c
+        region/attempt_message.c
+        region/attempt_plan.c
+        region/coordinator.c
         region/coverage.c
         region/holder.c
         region/holdings.c
+        region/participant.c
+        region/participant_report.c
+        region/promotion_step.c
         region/release.c
         region/region_step.c
         region/standby.c

@@ -33,6 +33,7 @@
 #include "cluster/ownership/inherit.h"
 #include "cluster/placement/spread.h"
 #include "cluster/region/holder.h"
+#include "cluster/region/promotion_step.h"
 #include "cluster/region/region_step.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/ledger_rules.h"
@@ -352,6 +353,7 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
     if (r->leaving)
         spread_on_leaving(c);
     manual_on_replication(c, r);
+    promotion_on_replication(c, r);
     stepdown_on_replication(c, r);
 }
 

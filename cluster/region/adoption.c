@@ -23,6 +23,7 @@
 #include "cluster/model/slots.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/inherit.h"
+#include "cluster/region/promotion_step.h"
 #include "cluster/region/region_step.h"
 #include "cluster/region/standby.h"
 #include "cluster/sync/sync_region.h"
@@ -261,7 +262,7 @@ void adoption_on_message(struct cluster *c, const struct node *sender, struct sl
         replace_activation(c, &a, 0);
     else if (is_foreign(c, &a))
         action_log(c, LOG_WARNING, "Node %.40s belongs to another cluster. Remove it with CLUSTER FORGET", sender->id);
-    else
+    else if (promotion_admits(c, sender))
         enter_generation(c, &a, age_ms < c->now ? c->now - age_ms : 0);
     activation_fini(&a);
 }

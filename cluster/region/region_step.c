@@ -12,6 +12,7 @@
 #include "cluster/region/adoption.h"
 #include "cluster/region/coverage.h"
 #include "cluster/region/holder.h"
+#include "cluster/region/promotion_step.h"
 #include "cluster/region/standby.h"
 
 struct region_state *region_state_new(const struct cluster_options *options)
@@ -19,12 +20,14 @@ struct region_state *region_state_new(const struct cluster_options *options)
     struct region_state *r = xcalloc(1, sizeof *r);
 
     r->bugs = options->region_bugs;
+    r->promotion = promotion_state_new();
     return r;
 }
 
 void region_state_free(struct region_state *r)
 {
     free(r->holdings);
+    promotion_state_free(r->promotion);
     activation_fini(&r->activation);
     free(r);
 }
@@ -40,6 +43,7 @@ void region_print(const struct cluster *c, struct buf *out)
     activation_print(&c->region->activation, out);
     if (c->region->displaced)
         buf_append_str(out, " displaced 1");
+    promotion_print(c, out);
 }
 
 bool region_parse(struct cluster *c, struct slice name, struct slice text, bool *good)
@@ -49,6 +53,8 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
         c->generation = c->region->activation.generation;
     } else if (slice_equal(name, SLICE_LITERAL("displaced"))) {
         *good = c->region->displaced = c->generation > 1 && slice_equal(text, SLICE_LITERAL("1"));
+    } else if (slice_equal(name, SLICE_LITERAL("attempts"))) {
+        *good = promotion_parse(c, text);
     } else {
         return false;
     }
@@ -61,6 +67,8 @@ void region_on_event(struct cluster *c, const struct region_event *event)
 {
     if (event->holdings != NULL)
         holder_on_event(c, event->holdings);
+    if (event->promotion != NULL)
+        promotion_on_event(c, event->promotion);
 }
 
 bool region_accepts(const struct cluster *c, const struct codec_header *h)
@@ -84,13 +92,13 @@ void region_on_message(struct cluster *c, struct node *sender, const struct link
         holder_on_message(c, sender, l->id, message->bytes);
     if (message->kind == REGION_MESSAGE_ACTIVATION)
         adoption_on_message(c, sender, message->bytes);
-    if (sender->generation != c->generation)
-        return;
+    if (message->kind == REGION_MESSAGE_PROMOTION)
+        promotion_on_message(c, sender, l, message->bytes);
 }
 
 void region_on_generation(struct cluster *c)
 {
-    c->yielded = c->region->pinned = false;
+    promotion_on_generation(c);
     holder_on_generation(c);
     c->region->move_at = 0;
 }
@@ -105,11 +113,13 @@ void region_run(struct cluster *c, enum cluster_event_type type)
         standby_review(c, type == CLUSTER_EVENT_START || type == CLUSTER_EVENT_CONFIG);
     if (type == CLUSTER_EVENT_TICK)
         coverage_tick(c);
+    promotion_run(c, type);
     holder_run(c, type);
 }
 
 void region_send(struct cluster *c)
 {
+    promotion_send(c);
     adoption_send(c);
     holder_send(c);
 }

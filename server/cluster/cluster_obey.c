@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "base/progress.h"
+#include "cluster/region/promotion.h"
 #include "engine/set/set.h"
 #include "persistence/state_file.h"
 #include "server/client/fence.h"
@@ -224,10 +225,21 @@ static void set_region_status(struct cluster_service *s, const struct region_sta
         repl_region_set(s->repl, status);
 }
 
+/* The next report confirms a freeze, or ends it. By then the node has the role that the step gave it. */
+static void freeze(struct cluster_service *s, bool frozen)
+{
+    s->frozen = frozen;
+    s->frozen_changed = true;
+    if (frozen)
+        repl_link_freeze(s->repl);
+}
+
 static void obey_region(struct cluster_service *s, const struct region_action *a)
 {
     if (a->status != NULL)
         set_region_status(s, a->status);
+    if (a->promotion != NULL)
+        freeze(s, a->promotion->freeze);
 }
 
 static void obey(struct cluster_service *s, const struct cluster_action *a)

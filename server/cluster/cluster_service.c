@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "cluster/region/promotion.h"
 #include "cluster/report.h"
 #include "cluster/sync/ledger_rules.h"
 #include "engine/set/txn/recall.h"
@@ -140,7 +141,7 @@ static void report_holdings(struct cluster_service *s)
  * Under lock: tells the core where this node's data stands. On a replica before everything else that happens, so that
  * the core decides on what is true now: a vote that comes while a full copy begins must not elect this node.
  */
-static void report(struct cluster_service *s)
+static void report_data(struct cluster_service *s)
 {
     struct cluster_replication r;
 
@@ -160,6 +161,24 @@ static void report(struct cluster_service *s)
     } while (s->promise_rose);
     if (r.probe != 0 && cluster_probe_answered(s->core))
         repl_probe_answered(s->repl, r.probe);
+}
+
+/* Under lock. A freeze is confirmed only after the core has heard of the final state of the data, and that state is durable. */
+static void report(struct cluster_service *s)
+{
+    const struct region_event frozen = {.promotion = &(struct promotion_event){.op = PROMOTION_FROZEN}};
+    struct wal *wal = node_wal(s->node);
+
+    do {
+        const bool has_changed = s->frozen_changed;
+
+        s->frozen_changed = false;
+        if (has_changed && !s->frozen)
+            repl_link_thaw(s->repl);
+        report_data(s);
+        if (has_changed && s->frozen && !s->frozen_changed && wal_sync_to(wal, wal_tail(wal)) == OK)
+            (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REGION, .region = &frozen});
+    } while (s->frozen_changed);
 }
 
 /* Under lock. */
@@ -201,7 +220,7 @@ static bool needs_report(const struct cluster_service *s, const struct cluster_e
 {
     if (s->repl == NULL || event->type == CLUSTER_EVENT_START)
         return false;
-    return event->type == CLUSTER_EVENT_TICK || node_is_replica(s->node) ||
+    return event->type == CLUSTER_EVENT_TICK || node_is_replica(s->node) || promotion_is_undecided(s->core) ||
            (event->type == CLUSTER_EVENT_PUBLISH && s->reported != wal_tail(node_wal(s->node)));
 }
 
@@ -234,7 +253,7 @@ void cluster_service_step(struct cluster_service *s, const struct cluster_event 
         buf_append_byte(text, 0);
         reply->text = (const char *)text->data;
     }
-    if (s->promise_rose)
+    if (s->promise_rose || s->frozen_changed)
         report(s);
     pthread_mutex_unlock(&s->lock);
 }

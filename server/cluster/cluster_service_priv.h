@@ -52,6 +52,9 @@ struct cluster_service {
     bool recalls;                   /* Under lock: it has begun a recall, so that this replica can catch up */
     bool leaving;                   /* Under lock: cluster_service_step_down */
     uint64_t promise;               /* Under lock: of the last view of synchronous replication */
+    bool frozen;                    /* Under lock: the core has promised this node's data to a promotion or switchover */
+    bool frozen_changed;            /* Under lock: since the last report */
+    bool awaits_attempt;            /* Under lock: a client waits for the outcome of CLUSTER REGION */
     bool promise_rose;              /* Under lock: since the last report; a candidate waits for the next one */
 };
 

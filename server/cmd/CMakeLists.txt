@@ -69,6 +69,7 @@ room(server_cmd
         cluster/cluster_cursor.c
         cluster/cmd_cluster.c
         cluster/cmd_cluster_flush.c
+        cluster/cmd_cluster_region.c
         cluster/cmd_cluster_slots.c
         cluster/cmd_clusterscan.c
         cluster/cmd_migrate.c

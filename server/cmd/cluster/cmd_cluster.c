@@ -463,6 +463,8 @@ static enum err cluster_help(struct call *c)
         "MYID", "    The id of this node.",
         "MYSHARDID", "    The id of this node's shard.",
         "NODES", "    The table of nodes.",
+        "REGION (NODES|STATUS|PLAN [FORCE]|PROMOTE [FORCE]|SWITCHOVER <region> [TIMEOUT <ms>]|ABORT [FORCE])",
+        "    Show the regions, or make the standby region active.",
         "REPLICAS <node-id>", "    The replicas of a node.",
         "REPAIR (PAUSE|RESUME|HOLD <seconds>)", "    Pause or resume self-repair in the whole cluster, or hold it back for a time.",
         "REPLICATE <node-id>", "    Become a replica of a master.",

@@ -394,7 +394,7 @@ static void link_run(void *context)
         int port;
 
         pthread_mutex_lock(&r->link.lock);
-        memcpy(host, r->link.host, sizeof host);
+        snprintf(host, sizeof host, "%s", r->replica->link_frozen ? "" : r->link.host);
         port = r->link.port;
         generation = r->link.generation;
         is_master = !node_is_replica(r->node);
@@ -437,11 +437,10 @@ void repl_link_start(struct repl *r)
     check(background_start(&r->replica->link_thread, "repl-link", link_run, r) == OK);
 }
 
-void repl_link_halt(struct repl *r)
+/* Under link.lock. The caller has made sure that the thread does not begin anew. */
+static void end_link(struct repl *r)
 {
-    pthread_mutex_lock(&r->link.lock);
     r->link.generation++;
-    r->link.host[0] = '\0'; /* the thread must not begin anew meanwhile */
     if (r->replica->link_fd >= 0)
         shutdown(r->replica->link_fd, SHUT_RDWR);
     background_wake(&r->replica->link_thread);
@@ -449,6 +448,29 @@ void repl_link_halt(struct repl *r)
     while (r->replica->link_busy)
         pthread_cond_wait(&r->replica->link_idle, &r->link.lock);
     recall_end(node_set(r->node));
+}
+
+void repl_link_halt(struct repl *r)
+{
+    pthread_mutex_lock(&r->link.lock);
+    r->link.host[0] = '\0';
+    end_link(r);
+    pthread_mutex_unlock(&r->link.lock);
+}
+
+void repl_link_freeze(struct repl *r)
+{
+    pthread_mutex_lock(&r->link.lock);
+    r->replica->link_frozen = true;
+    end_link(r);
+    pthread_mutex_unlock(&r->link.lock);
+}
+
+void repl_link_thaw(struct repl *r)
+{
+    pthread_mutex_lock(&r->link.lock);
+    r->replica->link_frozen = false;
+    background_wake(&r->replica->link_thread);
     pthread_mutex_unlock(&r->link.lock);
 }
 

@@ -27,6 +27,10 @@ const char *repl_why_not_ready(struct repl *r);
 /* The master has answered the probe of that report. */
 void repl_probe_answered(struct repl *r, uint64_t probe);
 
+/* Ends the link, and opens none to any master until repl_link_thaw. The data does not change in between. */
+void repl_link_freeze(struct repl *r);
+void repl_link_thaw(struct repl *r);
+
 /* ---- For replication ---- */
 
 void repl_replica_open(struct repl *r);

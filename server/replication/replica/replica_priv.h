@@ -31,6 +31,7 @@ struct repl_replica {
 
     /* Under link.lock */
     bool link_busy;           /* the link thread is between connecting and its end */
+    bool link_frozen;         /* it must not connect: repl_link_freeze */
     pthread_cond_t link_idle; /* link_busy has become false */
     int link_fd;              /* -1; to shut it down */
     msec_t down_since_ms, last_io_ms;
