@@ -42,6 +42,8 @@ static void transmit(struct net *net, struct net_end from, struct slice bytes)
 
         if (end->link == CLUSTER_LINK_NONE || end->host != from.host || (from.link != CLUSTER_LINK_NONE && from.link != end->link))
             continue;
+        if (bytes.size > 0 && net->is_cut != NULL && net->is_cut(end->host, other->host))
+            continue;
         post(net, *other, bytes.size > 0 ? CLUSTER_EVENT_MESSAGE : CLUSTER_EVENT_LINK_DOWN, bytes);
         if (bytes.size == 0)
             end->link = other->link = CLUSTER_LINK_NONE;
@@ -77,6 +79,8 @@ const char *net_ask(struct net *net, unsigned host, struct cluster_event event)
 
     for (size_t i = 0; i < todo.count; i++)
         obey(net, host, &todo.list[i]);
+    if (net->on_step != NULL)
+        net->on_step(host, &todo);
     return todo.reply.type == CLUSTER_REPLY_ERROR ? todo.reply.text : "OK";
 }
 
@@ -89,25 +93,43 @@ static void report_replication(struct net *net, unsigned host)
     r.master = h->master[0] != '\0' ? h->master : NULL;
     r.link_up = master < NET_HOSTS && net->hosts[master].view.leading;
     h->report_due = false;
+    if (net->on_report != NULL)
+        net->on_report(host, &r);
     net_ask(net, host, (struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
-    if (r.link_up) {
+    if (r.link_up && net->hosts[master].view.leading) {
         struct sync_event ready = {.type = SYNC_EVENT_READY, .member = h->view.self, .term = h->view.promise};
 
         net_ask(net, master, (struct cluster_event){.type = CLUSTER_EVENT_SYNC, .sync = &ready});
     }
 }
 
-static void deliver_all(struct net *net)
+bool net_deliver(struct net *net)
 {
-    for (; net->head < net->tail; net->head++) {
-        const struct net_event *e = &net->queue[net->head % NET_QUEUE_MAX];
+    const struct net_event *e = &net->queue[net->head % NET_QUEUE_MAX];
 
-        if (net->hosts[e->to.host].core == NULL)
-            continue;
+    if (net->head == net->tail)
+        return false;
+    if (net->hosts[e->to.host].core != NULL) {
         net_ask(net, e->to.host, (struct cluster_event){.type = e->type, .link = e->to.link, .bytes = buf_slice(&e->bytes)});
         if (net->hosts[e->to.host].report_due)
             report_replication(net, e->to.host);
     }
+    net->head++;
+    return true;
+}
+
+static void deliver_all(struct net *net)
+{
+    while (net_deliver(net))
+        continue;
+}
+
+void net_tick(struct net *net, unsigned host)
+{
+    if (net->hosts[host].core == NULL)
+        return;
+    report_replication(net, host);
+    net_ask(net, host, (struct cluster_event){.type = CLUSTER_EVENT_TICK});
 }
 
 void net_run(struct net *net, msec_t duration_ms)
@@ -116,10 +138,7 @@ void net_run(struct net *net, msec_t duration_ms)
     for (msec_t end = net->now + duration_ms; net->now < end;) {
         net->now += CLUSTER_TICK_MS;
         for (unsigned host = 0; host < NET_HOSTS; host++) {
-            if (net->hosts[host].core == NULL)
-                continue;
-            report_replication(net, host);
-            net_ask(net, host, (struct cluster_event){.type = CLUSTER_EVENT_TICK});
+            net_tick(net, host);
             deliver_all(net);
         }
     }

@@ -39,6 +39,11 @@ struct net {
     size_t head, tail;
     uint64_t last_number; /* of seeds, copies and inbound links */
     msec_t now;
+
+    /* Optional, for a test that gives the drivers data or drops messages. */
+    void (*on_step)(unsigned host, const struct cluster_actions *done);
+    void (*on_report)(unsigned host, struct cluster_replication *r); /* it may change the report, and step the host */
+    bool (*is_cut)(unsigned from, unsigned to);
 };
 
 /* All hosts are down and empty, and list "a:1 b:1 c:1". */
@@ -53,6 +58,12 @@ void net_set_list(struct net *net, const char *hosts, const char *nodes, const c
 
 /* One step. Returns "OK" or the error, until the host's next step. What the host sends stays in the queue. */
 const char *net_ask(struct net *net, unsigned host, struct cluster_event event);
+
+/* A report and a tick on one host, if it runs. */
+void net_tick(struct net *net, unsigned host);
+
+/* Delivers the next message, if there is one. */
+bool net_deliver(struct net *net);
 
 /* Delivers messages until there are none, and then goes on with ticks for that long. */
 void net_run(struct net *net, msec_t duration_ms);
