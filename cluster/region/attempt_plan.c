@@ -55,14 +55,15 @@ static void offer_slots(const struct cluster *c, const struct attempt_peer *p, s
 /* Two copies of one shard can each have the newest state of some slots. The second then founds a new shard. */
 static struct activation_shard *add_shard(struct cluster *c, struct attempt *a, const struct attempt_peer *master)
 {
+    const bool is_new = activation_find_shard(&a->activation, master->report.shard) != NULL;
     struct activation_shard *shard;
     char id[CLUSTER_ID_SIZE + 1];
 
     memcpy(id, master->report.shard, sizeof id);
-    if (activation_find_shard(&a->activation, id) != NULL)
+    if (is_new)
         rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
     shard = activation_add(&a->activation, id, master->id);
-    shard->origin = master->report.origin;
+    shard->origin = is_new && master->report.origin != 0 ? rng_next(&c->rng) >> 1 | 1 : master->report.origin;
     shard->copy = master->report.copy;
     return shard;
 }
@@ -118,7 +119,7 @@ void attempt_plan(struct cluster *c, struct attempt *a)
         if (best[s].peer != NULL) {
             bit_set(shares[best[s].peer - a->peers].slots, s);
             shares[best[s].peer - a->peers].count++;
-        } else if ((c->owner[s] != NULL || c->config.require_full_coverage) && a->missing_count++ == 0) {
+        } else if (a->missing_count++ == 0) {
             a->first_missing = (slot_t)s;
         }
     }
