@@ -332,7 +332,7 @@ static void error_note(struct repl *r, const char *text)
 static bool is_repetition(struct repl *r)
 {
     return atomic_load(&r->synchronous) && repl_link_state(r) < REPL_LINK_SYNC &&
-           strncmp(r->replica->link_error, err_text(), sizeof r->replica->link_error - 1) == 0; /* only this thread writes it */
+           strncmp(r->replica->link_error, err_text(), sizeof r->replica->link_error - 1) == 0; /* nobody else writes it now */
 }
 
 static void one_link(struct repl *r, const char *host, int port, unsigned generation)
@@ -463,12 +463,15 @@ void repl_link_freeze(struct repl *r)
     pthread_mutex_lock(&r->link.lock);
     r->replica->link_frozen = true;
     end_link(r);
+    error_note(r, "this node waits for the outcome of a promotion or switchover. See CLUSTER REGION STATUS");
     pthread_mutex_unlock(&r->link.lock);
 }
 
 void repl_link_thaw(struct repl *r)
 {
     pthread_mutex_lock(&r->link.lock);
+    if (r->replica->link_frozen)
+        error_note(r, "");
     r->replica->link_frozen = false;
     background_wake(&r->replica->link_thread);
     pthread_mutex_unlock(&r->link.lock);
