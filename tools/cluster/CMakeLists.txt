@@ -14,6 +14,7 @@ add_executable(cairn-cluster
     session.c
     settings.c
     slot_map.c
+    state_file.c
     transfer.c
     user_access.c
     verify.c

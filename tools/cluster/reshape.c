@@ -6,13 +6,16 @@
 #include "tools/cluster/reshape.h"
 
 #include "base/alloc.h"
+#include "base/hash.h"
 #include "base/num.h"
 #include "cluster/admin/info_text.h"
 #include "cluster/admin/regroup.h"
 #include "tools/cluster/commands.h"
+#include "tools/cluster/state_file.h"
 
 #include <netdb.h>
 #include <stdio.h>
+#include <unistd.h>
 
 enum { ID_PREFIX_MIN = 4 };
 
@@ -29,7 +32,31 @@ struct reshape {
     size_t leaving_count;
     char shard_of[NODE_TABLE_ID_SIZE];
     bool had_steps;
+    char marker[PATH_MAX]; /* of remove: a file that exists from its first step to its end */
 };
+
+/* ---- Continuing a removal ---- */
+
+/* The cluster keeps no trace of a forgotten node, so only the marker tells its name from a mistyped one. */
+static void name_marker(struct reshape *r)
+{
+    uint64_t names = 0;
+
+    for (size_t i = 0; i < r->leaving_names.count; i++)
+        names += hash_sum(slice_str(r->leaving_names.items[i]));
+    if (r->leaving_names.count > 0 && !r->replaces)
+        state_file_path(r->marker, "remove-%016llx", (unsigned long long)names);
+}
+
+/* If the marker cannot be written, a second run asks the operator to leave the forgotten nodes out. */
+static void note_step(struct reshape *r)
+{
+    const int fd = r->marker[0] != '\0' && !r->had_steps && !r->arguments->simulate ? state_file_open(r->marker, true) : -1;
+
+    if (fd >= 0)
+        close(fd);
+    r->had_steps = true;
+}
 
 /* ---- Output ---- */
 
@@ -48,13 +75,13 @@ void reshape_print_end(bool simulated, bool had_steps)
 
 static void announce(void *context, const struct plan_step *step, const struct pursuit_progress *progress)
 {
-    ((struct reshape *)context)->had_steps = true;
+    note_step(context);
     reshape_print_step(step, progress);
 }
 
 static void announce_text(void *context, const char *step)
 {
-    ((struct reshape *)context)->had_steps = true;
+    note_step(context);
     puts(step);
 }
 
@@ -147,8 +174,6 @@ static bool is_address_or_id(const char *name)
 /* An unknown name is a mistake, or a node that an earlier run has removed. */
 static enum err find_leaving(struct reshape *r, const struct census *c)
 {
-    const char *unknown = NULL;
-
     for (size_t i = 0; i < r->leaving_names.count; i++) {
         const char *name = r->leaving_names.items[i];
         size_t node = 0;
@@ -157,16 +182,12 @@ static enum err find_leaving(struct reshape *r, const struct census *c)
         if (e == OK) {
             r->leaving[r->leaving_count] = c->nodes[node].endpoint;
             memcpy(r->leaving_ids[r->leaving_count++], c->nodes[node].row.id, NODE_TABLE_ID_SIZE);
-        } else if (e != ERR_NOT_FOUND || !is_address_or_id(name)) {
+        } else if (e != ERR_NOT_FOUND || !is_address_or_id(name) || (r->replaces && !has_shard(c, c->candidates[0]))) {
             return e;
-        } else if (r->replaces ? !has_shard(c, c->candidates[0]) : !is_alone(r, name)) {
-            unknown = name;
+        } else if (!r->replaces && access(r->marker, F_OK) != 0 && !is_alone(r, name)) {
+            return err_set(ERR_INVALID, "%s: no member has that address or ID; correct it, or leave it out if it has been removed", name);
         }
     }
-    if (unknown != NULL && r->leaving_count == 0)
-        return err_set(ERR_INVALID, "%s: no member has that address or ID", unknown);
-    if (unknown != NULL)
-        session_complain("warning: %s: no member has that address or ID", unknown);
     return OK;
 }
 
@@ -295,7 +316,10 @@ static enum err run(struct session *s, const struct arguments *a, struct reshape
     r.joining = xcalloc(r.joining_names.count + 1, sizeof *r.joining);
     r.leaving = xcalloc(r.leaving_names.count + 1, sizeof *r.leaving);
     r.leaving_ids = xcalloc(r.leaving_names.count + 1, sizeof *r.leaving_ids);
+    name_marker(&r);
     e = change(&r);
+    if (e == OK && r.marker[0] != '\0' && !a->simulate)
+        (void)unlink(r.marker);
     if (e == OK)
         reshape_print_end(a->simulate, r.had_steps);
     free(r.joining);

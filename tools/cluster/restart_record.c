@@ -13,11 +13,9 @@
 #include "base/hash.h"
 #include "cluster/admin/info_text.h"
 #include "tools/cluster/session.h"
+#include "tools/cluster/state_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -28,23 +26,13 @@ enum { RECORD_BYTES_MAX = 1 << 20, RECORD_AGE_MAX_S = 24 * 60 * 60, RUN_ID_SIZE 
 /* A cluster has no ID, so its smallest node ID names it. */
 static int open_file(struct restart_record *r, const struct census *c, bool creates)
 {
-    const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME"), *name = c->nodes[0].row.id;
-    const bool has_state = state != NULL && state[0] == '/';
+    const char *name = c->nodes[0].row.id;
 
     for (size_t i = 1; i < c->count; i++)
         if (name[0] == '\0' || (c->nodes[i].row.id[0] != '\0' && strcmp(c->nodes[i].row.id, name) < 0))
             name = c->nodes[i].row.id;
-    snprintf(r->path, sizeof r->path, "%s%s/cairn/restart-%s",
-             has_state      ? state
-             : home != NULL ? home
-                            : ".",
-             has_state ? "" : "/.local/state", name);
-    for (char *slash = r->path; creates && (slash = strchr(slash + 1, '/')) != NULL;) {
-        *slash = '\0';
-        (void)mkdir(r->path, 0700);
-        *slash = '/';
-    }
-    return open(r->path, O_CLOEXEC | O_NOFOLLOW | (creates ? O_RDWR | O_CREAT : O_RDONLY), 0600);
+    state_file_path(r->path, "restart-%s", name);
+    return state_file_open(r->path, creates);
 }
 
 static bool load(struct restart_record *r, uint64_t command)

@@ -35,9 +35,25 @@ def _() -> None:
         seed, spare = c.nodes[0], c.add_server()
         must(spare, "CLUSTER", "MEET", "127.0.0.1", seed.port)
         wait_until(lambda: all(c.id_of(spare) in c.table(n) for n in c.nodes), 30, "the spare has joined")
-        for words in (["replace", seed.address, "f" * 40, spare.address], ["remove", seed.address, spare.address, "host-without-port"]):
+        for words in (["replace", seed.address, "f" * 40, spare.address], ["remove", seed.address, spare.address, "host-without-port"],
+                      ["remove", seed.address, spare.address, "f" * 40]):
             text = tool(*words, status=1)
             true("no member" in text and "[1/" not in text, text)
+
+
+@test("an interrupted removal can be repeated although the cluster has forgotten one of its nodes")
+def _() -> None:
+    with Cluster(3, create=False) as c:
+        create(c, shards=1)
+        master, first, second = sorted(c.nodes, key=lambda n: (n.info("replication")["role"], n.port))
+        words = ["remove", master.address, c.id_of(first), c.id_of(second), "--copies", "1"]
+        must(second, "ACL", "SETUSER", "default", "-cluster|reset")
+        true("NOPERM" in tool(*words, status=1), "the second node refuses")
+        equal(len(c.table(master)), 2)
+        must(second, "ACL", "SETUSER", "default", "+@all")
+        true("leave it out" in tool(*words, status=1, XDG_STATE_HOME=temporary_folder()), "on another machine")
+        tool(*words)
+        equal(len(c.table(master)), 1)
 
 
 @test("between two migrations, add notices that a stranger has the address of the new shard's replica", seconds=400)

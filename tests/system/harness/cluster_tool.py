@@ -1,15 +1,22 @@
 """Runs cairn-cluster of the build under test."""
+import functools
 import os
 import subprocess
 
 from harness.runner import equal
-from harness.server import SUBJECT
+from harness.server import SUBJECT, temporary_folder
 
 PROGRAM = os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-cluster")
 
 
+@functools.cache
+def state_folder() -> str:
+    return temporary_folder()
+
+
 def environment(**variables: str) -> dict[str, str]:
-    """The environment without the login of the person who runs the tests."""
+    """The environment without the login and the files of the person who runs the tests."""
+    variables = {"XDG_STATE_HOME": state_folder()} | variables
     return {k: v for k, v in os.environ.items() if k not in ("REDISCLI_AUTH", "CAIRN_USER", "CAIRN_PASSWORD")} | variables
 
 
