@@ -29,6 +29,7 @@ struct admin {
     bool saving_is_optional; /* only warn if a node cannot write its configuration file */
     bool tls;                /* the calls use TLS, so they must go to the nodes' TLS ports */
     msec_t patience_ms;      /* a step fails after this long without progress; 0 stands for ADMIN_PATIENCE_MS */
+    bool *has_advanced;      /* optional: a waiter sets it when it sees progress */
 };
 
 enum { ADMIN_PATIENCE_MS = 120000 };

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "cluster/admin/info_text.h"
 #include "cluster/admin/operation_priv.h"
+#include "cluster/admin/waiter.h"
 
 enum { VIEWS_AT_ONCE = 32 };
 
@@ -55,8 +56,27 @@ static enum err perform_moves(struct operation op, const struct plan_step *step)
     return e;
 }
 
+static enum err await_loading(const struct operation *op)
+{
+    struct waiter w = {.admin = op->admin};
+    struct answer info = {0};
+    enum err e;
+
+    while ((e = operation_info(op, op->node, "persistence", &info)) == OK && info_text_is(buf_slice(&info.text), "loading", "1")) {
+        w.done_bytes = info_text_number(buf_slice(&info.text), "loading_loaded_bytes");
+        w.total_bytes = info_text_number(buf_slice(&info.text), "loading_total_bytes");
+        if ((e = waiter_pause(&w, "%s loads its data", ADDRESS_OF(op->node))) != OK)
+            break;
+    }
+    answer_free(&info);
+    return e;
+}
+
 static enum err perform_wait(const struct operation *op, const struct plan_step *step)
 {
+    if (op->node != NULL && info_text_is(census_info(op->node), "loading", "1") &&
+        !info_text_is(census_info(op->node), "master_sync_in_progress", "1"))
+        return await_loading(op);
     if (op->node != NULL && info_text_is(census_info(op->node), "master_link_status", "down"))
         return operation_await_copy(op);
     for (size_t i = 0; op->node != NULL && i < op->node->migrations.count; i++)

@@ -18,6 +18,10 @@ struct run {
     bool has_plan, is_done;
 
     struct waiter waiter;
+    bool has_advanced; /* in this round, although its step may not be complete */
+    unsigned renewals; /* of the patience, since a step was last complete */
+    char planned[PLAN_TEXT_SIZE];
+
     char announced[PLAN_TEXT_SIZE];
     struct pursuit_progress progress;
     msec_t began_ms;
@@ -101,6 +105,8 @@ static enum err take_step(struct run *r, const struct census *c, const struct pl
 {
     const bool is_new = plan_step_is_action(step) && strcmp(step->text, r->announced) != 0;
 
+    r->has_advanced |= strcmp(step->text, r->planned) != 0;
+    snprintf(r->planned, sizeof r->planned, "%s", step->text);
     if (step->kind == PLAN_DONE || (step->kind == PLAN_RESTART && c->nodes[step->node].answered))
         TRY(perform_check_settled(r->admin, c));
     r->is_done = step->kind == PLAN_DONE;
@@ -110,6 +116,7 @@ static enum err take_step(struct run *r, const struct census *c, const struct pl
     }
     TRY(step->kind == PLAN_RESTART ? r->pursuit->restart(r->pursuit->context, c, step->node) : perform_step(r->admin, c, step));
     r->waiter = (struct waiter){.admin = r->admin};
+    r->renewals = 0;
     r->repeats = is_new ? 0 : r->repeats + plan_step_is_action(step);
     if (r->repeats == REPEATS_MAX)
         return err_set(ERR_BUSY, "something undoes this step again and again: %s", step->text);
@@ -152,14 +159,25 @@ static enum err run_round(struct run *r)
     return e;
 }
 
+/* The patience begins again when data has moved or the plan has changed. The limit ends a job that goes round in circles. */
+static enum err pause_round(struct run *r)
+{
+    if (r->has_advanced && r->renewals++ < REPEATS_MAX)
+        waiter_extend(&r->waiter);
+    r->has_advanced = false;
+    return waiter_pause(&r->waiter, "%s", err_text());
+}
+
 enum err pursue(const struct admin *a, const struct pursuit *p)
 {
-    struct run r = {.admin = a, .pursuit = p, .options = p->census, .waiter = {.admin = a}, .began_ms = a->now_ms(a->context)};
+    struct admin watched = *a;
+    struct run r = {.admin = &watched, .pursuit = p, .options = p->census, .waiter = {.admin = a}, .began_ms = a->now_ms(a->context)};
 
+    watched.has_advanced = &r.has_advanced;
     while (!r.is_done) {
         const enum err e = run_round(&r);
 
-        TRY(e == ERR_AGAIN ? waiter_pause(&r.waiter, "%s", err_text()) : e);
+        TRY(e == ERR_AGAIN ? pause_round(&r) : e);
     }
     return OK;
 }

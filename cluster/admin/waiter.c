@@ -13,6 +13,8 @@ enum { PAUSE_STEP_MS = 20, PAUSE_STEPS_MAX = 20, LEFT_MAX_MS = INT32_MAX };
 void waiter_extend(struct waiter *w)
 {
     w->moved_ms = w->admin->now_ms(w->admin->context);
+    if (w->admin->has_advanced != NULL)
+        *w->admin->has_advanced = true;
 }
 
 static msec_t time_left(const struct waiter *w, msec_t now_ms)
@@ -41,6 +43,8 @@ enum err waiter_pause(struct waiter *w, const char *format, ...)
         w->first_bytes = w->done_bytes;
         w->first_ms = now_ms;
     }
+    if (w->pauses > 0 && w->done_bytes > w->most_bytes)
+        waiter_extend(w);
     if (w->pauses == 0 || w->done_bytes > w->most_bytes) {
         w->most_bytes = w->done_bytes;
         w->moved_ms = now_ms;
