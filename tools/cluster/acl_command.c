@@ -174,6 +174,9 @@ static enum err plan_setuser(struct rollout *r, struct edits *edits)
         else
             add_rules(edit, word);
     }
+    for (size_t i = 0; i < edit->rule_count; i++)
+        if (slice_is(edit->rules[i], ">"))
+            return err_set(ERR_SYNTAX, "the rule \">\" would allow an empty password: is a shell variable unset?");
     TRY(check_repeatable(edit));
     lockout_learn_passwords(r->session, edit);
     TRY(read_users(r));

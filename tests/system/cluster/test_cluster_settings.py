@@ -169,6 +169,7 @@ def _() -> None:
         refused("Unknown command", *acl, "setuser", "app", "+nonsense")
         refused("password rule", *acl, "setuser", "app", "#no-secret")
         tool(*acl, "setuser", "app", "(~a +get)", status=2)
+        true("empty password" in tool(*acl, "setuser", "app", "--file", "-", stdin=">\n", status=2), "an unset variable")
 
         quietly(*acl, "setuser", "link", "on", ">old-secret", "+@all")
         refused("permission for psync", *config, "set", "masteruser", "app", "masterauth", "app-secret")
