@@ -111,15 +111,16 @@ static enum err add_pair(struct change *c, const char *const pair[2])
     return OK;
 }
 
-/* Nodes that have the new value do not count, because an interrupted run may have set it. */
+/* Nodes that have the new value do not count, because an interrupted run may have set it. That must not merge two zones. */
 static bool has_own_values(const struct settings *all, struct setting wanted)
 {
+    const bool is_place = slice_is(wanted.name, "availability-zone");
     struct slice seen = {0};
 
     for (size_t i = 0; i < all->count; i++) {
         const struct slice value = settings_value(&all->nodes[i], SETTING_DIRECTIVE, wanted.name);
 
-        if (slice_equal(value, wanted.value))
+        if (is_place ? value.size == 0 : slice_equal(value, wanted.value))
             continue;
         if (seen.data != NULL && !slice_equal(seen, value))
             return true;

@@ -66,6 +66,9 @@ def _() -> None:
         tool(*config, "SET", "Timeout", 500, "slowlog-log-slower-than", -1)
         true(all("timeout 500\n" in text and "slower-than -1\n" in text for text in files(nodes)), "also saved where it was set before")
         equal(tool(*config, "get", "timeou?"), "timeout 500\n")
+        for node, zone in zip(nodes, "ab"):
+            ask(node, "CONFIG", "SET", "availability-zone", zone)
+        refused("its own availability-zone", *config, "set", "availability-zone", "a")
 
         refused("has no directive", *config, "set", "timeout", 1, "timeuot", 1)
         refused("CONFIG SET failed", *config, "set", "timeout", 1, "appendfsync", "often")
