@@ -63,6 +63,7 @@ room(cluster
         plan/rolling.c
         plan/safety.c
         plan/shares.c
+        plan/standby.c
         region/activation.c
         region/adoption.c
         region/attempt_check.c

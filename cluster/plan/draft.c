@@ -29,15 +29,19 @@ static bool is_gone(const struct plan_goal *goal, const struct inventory_node *n
     return n->wiped || (n->failed && goal->replace_after_ms != PLAN_NEVER && n->down_ms >= goal->replace_after_ms);
 }
 
-static void list_nodes(struct draft *d)
+static void list_nodes(struct draft *d, bool of_standby)
 {
     for (size_t i = 0; i < d->inventory->count; i++) {
         struct draft_node n = {.index = i, .is = &d->inventory->nodes[i], .wish = &d->goal->wishes[i]};
+        const bool is_listed = n.is->is_member || n.wish->joins;
 
         n.healthy = inventory_is_healthy(n.is);
         n.has_copy = inventory_has_copy(d->inventory, i);
         n.departs = n.wish->leaves || is_gone(d->goal, n.is);
-        if (n.is->is_member || n.wish->joins || d->topology.nodes[i].votes)
+        d->has_regions |= n.is->region[0] != '\0';
+        d->member_count += is_listed && !n.departs;
+        d->standby_count += is_listed && n.is->is_standby && !n.wish->leaves && !n.is->wiped;
+        if ((is_listed && n.is->is_standby == of_standby) || d->topology.nodes[i].votes)
             d->nodes[d->count++] = n;
     }
     qsort(d->nodes, d->count, sizeof *d->nodes, by_address);
@@ -85,6 +89,15 @@ struct draft_shard *draft_add_shard(struct draft *d, struct draft_node *master)
     d->shards[d->shard_count] = (struct draft_shard){.master = master};
     draft_count_master(d, master, 1);
     return &d->shards[d->shard_count++];
+}
+
+struct draft_shard *draft_wished_shard(const struct draft *d, const struct draft_node *n)
+{
+    size_t named = n->wish->shard_of;
+
+    if (named != INVENTORY_NONE && d->by_index[named] == NULL) /* it is in the other region */
+        named = d->inventory->nodes[named].master;
+    return named != INVENTORY_NONE && d->by_index[named] != NULL ? d->by_index[named]->shard : NULL;
 }
 
 struct draft_shard *draft_owner(const struct draft *d, unsigned slot)
@@ -168,7 +181,7 @@ static unsigned usual_copies(const struct draft *d)
     return PLAN_COPIES_MAX;
 }
 
-void draft_init(struct draft *d, const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step)
+static void init(struct draft *d, const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step, bool of_standby)
 {
     *d = (struct draft){
         .inventory = inventory,
@@ -179,13 +192,23 @@ void draft_init(struct draft *d, const struct inventory *inventory, const struct
         .by_index = xcalloc(inventory->count + 1, sizeof(struct draft_node *)),
         .shards = xcalloc(inventory->count + 1, sizeof *d->shards),
     };
-    list_nodes(d);
+    list_nodes(d, of_standby);
     for (enum topology_level level = 0; level < TOPOLOGY_LEVELS; level++)
         find_domains(d, level);
     find_shards(d);
     attach_replicas(d);
     d->copies = goal->copies != 0 ? goal->copies : usual_copies(d);
     draft_act(d, PLAN_DONE, NULL, NULL, "Nothing is left to do.");
+}
+
+void draft_init(struct draft *d, const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step)
+{
+    init(d, inventory, goal, step, false);
+}
+
+void draft_init_standby(struct draft *d, const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step)
+{
+    init(d, inventory, goal, step, true);
 }
 
 void draft_fini(struct draft *d)

@@ -38,7 +38,7 @@ static void finish_sync(struct inventory *inventory, size_t node)
     struct risk_list *members = &inventory->nodes[n->master].members;
 
     n->complete = true;
-    if (members->count > 0 && members->count < RISK_LIST_MAX && !n->never_fails_over && !risk_list_has(members, node))
+    if (members->count > 0 && members->count < RISK_LIST_MAX && !n->never_fails_over && !n->is_standby && !risk_list_has(members, node))
         members->nodes[members->count++] = node;
 }
 

@@ -77,14 +77,14 @@ bool inventory_has_copy(const struct inventory *inventory, size_t node)
     if (!n->complete || inventory->nodes[n->master].master != n->master)
         return false;
     members = &inventory->nodes[n->master].members;
-    return members->count == 0 || members->count == RISK_LIST_MAX || n->never_fails_over || risk_list_has(members, node);
+    return members->count == 0 || members->count == RISK_LIST_MAX || n->never_fails_over || n->is_standby || risk_list_has(members, node);
 }
 
 static bool can_succeed(const struct inventory *inventory, size_t node)
 {
     const struct inventory_node *n = &inventory->nodes[node];
 
-    if (n->master == node || n->never_fails_over || !inventory_has_copy(inventory, node))
+    if (n->master == node || n->never_fails_over || n->is_standby || !inventory_has_copy(inventory, node))
         return false;
     return inventory->nodes[n->master].members.count == 0 || risk_list_has(&inventory->nodes[n->master].members, node);
 }
@@ -102,7 +102,7 @@ struct topology inventory_topology(const struct inventory *inventory)
             .zone = n->zone,
             .port = n->port,
             .master = n->master,
-            .up = n->is_member && inventory_is_healthy(n),
+            .up = n->is_member && !n->is_standby && inventory_is_healthy(n),
             .can_succeed = can_succeed(inventory, i),
         };
         t.nodes[i].movable = t.nodes[i].up && !n->keeps_role && (n->master == i || t.nodes[i].can_succeed);

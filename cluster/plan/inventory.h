@@ -20,11 +20,13 @@ struct inventory_node {
     char host[INVENTORY_TEXT_SIZE];    /* with the port, it names the node in texts; empty if the node has no address */
     char machine[INVENTORY_TEXT_SIZE]; /* if it is empty, the host stands for the machine */
     char zone[INVENTORY_TEXT_SIZE];
+    char region[INVENTORY_TEXT_SIZE];
     uint16_t port;
 
     bool is_member;
     bool is_foreign;      /* it is no member, and has slots or belongs to another cluster */
     bool is_witness_only; /* a witness of a group, which holds no data */
+    bool is_standby;      /* it belongs to the standby region, or will after joining */
 
     bool up;        /* it has answered under this ID */
     bool sick;      /* it answers, but is loading or unable to serve */

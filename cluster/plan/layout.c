@@ -24,13 +24,6 @@ static bool is_unused(const struct draft_node *n)
     return n->is_free && n->target == NULL;
 }
 
-static struct draft_shard *wished_shard(const struct draft *d, const struct draft_node *n)
-{
-    const struct draft_node *named = n->wish->shard_of != INVENTORY_NONE ? d->by_index[n->wish->shard_of] : NULL;
-
-    return named != NULL ? named->shard : NULL;
-}
-
 /* The shard with the fewest copies, and among those the one to which the node adds most safety. */
 static struct draft_shard *smallest_shard(const struct draft *d, const struct draft_node *n)
 {
@@ -46,7 +39,7 @@ static struct draft_shard *smallest_shard(const struct draft *d, const struct dr
 static bool place_present_nodes(struct draft *d)
 {
     EACH_NODE (n, d) {
-        struct draft_shard *wished = wished_shard(d, n);
+        struct draft_shard *wished = draft_wished_shard(d, n);
 
         if (wished != NULL && n->shard != NULL && n->shard != wished)
             return draft_hold(d, PLAN_REFUSED, n, "Node %s already belongs to another shard.", draft_name(d, n));
@@ -175,7 +168,14 @@ static void found_shards(struct draft *d, size_t count)
 static bool is_sound(struct draft *d, struct draft_shard *s)
 {
     enum plan_kind kind = is_repair(d) ? PLAN_WAIT : PLAN_REFUSED;
+    size_t shards = 0;
 
+    for (const struct draft_shard *other = d->shards; other <= s; other++)
+        shards += !other->dissolves;
+    /* The standby copies of the other shards would wait for ever to give up the slots that move. */
+    if (d->standby_count > 0 && d->standby_count < shards && !d->goal->accepts_risk)
+        return draft_hold(d, kind, NULL, "The standby region has no node for the new shard of %s. Add one there too.",
+                          draft_name(d, s->master));
     if (s->placed_count < d->copies)
         return draft_hold(d, kind, NULL, "The new shard of %s would have only %u of %u copies. Add more nodes.", draft_name(d, s->master),
                           s->placed_count, d->copies);

@@ -131,5 +131,7 @@ void plan_next(const struct inventory *inventory, const struct plan_goal *goal, 
     draft_init(&d, inventory, goal, step);
     if (goal_is_valid(&d) && safety_has_majority(&d))
         decide(&d);
+    if (d.has_regions)
+        standby_plan(inventory, goal, step);
     draft_fini(&d);
 }

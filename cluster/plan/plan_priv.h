@@ -2,6 +2,7 @@
  * plan_priv.h - the state of one call of the planner.
  *
  * The nodes are sorted by address and ID, and every tie goes to the first of them. No result therefore depends on the inventory's order.
+ * A draft has the nodes of one region and the masters, so the rules for the active region never see a standby node.
  *
  * A rule is a function that returns true if it has decided the step. A rule that is held up notes why and returns false, so that one
  * shard's trouble does not stop the work on the others. The first such note is the result if no rule finds an action.
@@ -47,6 +48,8 @@ struct draft {
     const struct plan_goal *goal;
     struct plan_step *step;
     struct topology topology;
+    size_t member_count, standby_count; /* that there will be in both regions and in the standby, whether they answer or not */
+    bool has_regions;
 
     struct draft_node *nodes;
     struct draft_node **by_index;
@@ -65,11 +68,13 @@ struct draft {
 
 /* draft.c */
 void draft_init(struct draft *d, const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step);
+void draft_init_standby(struct draft *d, const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step);
 void draft_fini(struct draft *d);
 struct draft_shard *draft_add_shard(struct draft *d, struct draft_node *master);
 void draft_count_master(struct draft *d, const struct draft_node *n, int change);
 bool draft_has_fewer_masters(const struct draft *d, const struct draft_node *n, const struct draft_node *than);
 const char *draft_name(const struct draft *d, struct draft_node *n);
+struct draft_shard *draft_wished_shard(const struct draft *d, const struct draft_node *n);
 struct draft_shard *draft_owner(const struct draft *d, unsigned slot);
 
 /* Sets the step, and returns true. The nodes may be NULL. */
@@ -92,6 +97,7 @@ static inline bool draft_is_master(const struct draft_node *n)
 
 /* safety.c: each of these conditions notes a reason if it does not hold. */
 bool safety_is_ready(struct draft *d, struct draft_node *n);
+bool safety_may_join(struct draft *d, struct draft_node *n);
 bool safety_has_majority(struct draft *d);
 bool safety_masters_are_up(struct draft *d);
 bool safety_no_slots_move(struct draft *d);
@@ -116,5 +122,8 @@ bool shares_move(struct draft *d);
 bool rolling_restart(struct draft *d);
 bool rolling_hand_over(struct draft *d, struct draft_shard *s);
 bool rolling_spread(struct draft *d);
+
+/* standby.c: replaces the step for the active region if one for the standby comes first. */
+void standby_plan(const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step);
 
 #endif

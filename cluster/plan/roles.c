@@ -11,31 +11,15 @@ static bool is_repair(const struct draft *d)
     return d->goal->job == PLAN_JOB_REPAIR;
 }
 
-static bool may_join(struct draft *d, struct draft_node *n, size_t members)
-{
-    if (n->is->is_foreign)
-        return draft_hold(d, PLAN_REFUSED, n, "Node %s belongs to another cluster.", draft_name(d, n));
-    if (n->is->has_keys)
-        return draft_hold(d, PLAN_REFUSED, n, "Node %s is not empty.", draft_name(d, n));
-    if (!n->is->up)
-        return draft_hold(d, is_repair(d) ? PLAN_WAIT : PLAN_REFUSED, n, "Node %s cannot be reached.", draft_name(d, n));
-    if (members > INVENTORY_MEMBERS_MAX)
-        return draft_hold(d, PLAN_REFUSED, n, "A cluster can have at most %d nodes.", INVENTORY_MEMBERS_MAX);
-    return n->healthy || safety_is_ready(d, n);
-}
-
 static bool join(struct draft *d)
 {
     struct draft_node *first = NULL, *contact = NULL;
-    size_t members = 0;
 
-    EACH_NODE (n, d) {
-        members += !n->departs;
+    EACH_NODE (n, d)
         if (n->is->is_member && n->healthy && (contact == NULL || (!d->topology.nodes[contact->index].votes && n->shard != NULL)))
             contact = n;
-    }
     EACH_NODE (n, d)
-        if (!n->is->is_member && may_join(d, n, members) && first == NULL)
+        if (!n->is->is_member && safety_may_join(d, n) && first == NULL)
             first = n;
     if (first == NULL || (draft_is_held(d) && !is_repair(d)))
         return false;

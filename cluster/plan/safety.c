@@ -26,6 +26,44 @@ bool safety_is_ready(struct draft *d, struct draft_node *n)
     return false;
 }
 
+static bool region_fits(struct draft *d, struct draft_node *n)
+{
+    const char *own = n->is->region, *other = NULL;
+    const size_t named = n->wish->shard_of;
+
+    for (size_t i = 0; i < d->inventory->count; i++) {
+        const struct inventory_node *m = &d->inventory->nodes[i];
+
+        if (strcmp(m->region, own) == 0 || (!m->is_member && !d->goal->wishes[i].joins) || (m->region[0] == '\0' && !m->up))
+            continue;
+        if (own[0] == '\0')
+            return draft_hold(d, PLAN_REFUSED, n, "Node %s has no region, but other nodes have one.", draft_name(d, n));
+        if (m->region[0] == '\0')
+            return draft_hold(d, PLAN_REFUSED, n, "Node %s has a region, but %s:%u has none. First set the directive region on all nodes.",
+                              draft_name(d, n), m->host, m->port);
+        if (other != NULL && strcmp(m->region, other) != 0)
+            return draft_hold(d, PLAN_REFUSED, n, "A cluster has at most two regions, but these nodes name %s, %s and %s.", other,
+                              m->region, own);
+        if (i == named && d->goal->wishes[i].leaves)
+            return draft_hold(d, PLAN_REFUSED, n, "Node %s cannot replace a node of another region.", draft_name(d, n));
+        other = m->region;
+    }
+    return true;
+}
+
+bool safety_may_join(struct draft *d, struct draft_node *n)
+{
+    if (n->is->is_foreign)
+        return draft_hold(d, PLAN_REFUSED, n, "Node %s belongs to another cluster.", draft_name(d, n));
+    if (n->is->has_keys)
+        return draft_hold(d, PLAN_REFUSED, n, "Node %s is not empty.", draft_name(d, n));
+    if (!n->is->up)
+        return draft_hold(d, d->goal->job == PLAN_JOB_REPAIR ? PLAN_WAIT : PLAN_REFUSED, n, "Node %s cannot be reached.", draft_name(d, n));
+    if (d->member_count > INVENTORY_MEMBERS_MAX)
+        return draft_hold(d, PLAN_REFUSED, n, "A cluster can have at most %d nodes.", INVENTORY_MEMBERS_MAX);
+    return (!d->has_regions || region_fits(d, n)) && (n->healthy || safety_is_ready(d, n));
+}
+
 bool safety_has_majority(struct draft *d)
 {
     size_t up = 0;

@@ -1,0 +1,185 @@
+/*
+ * standby.c - the steps for the nodes of a standby region. They are only ever replicas or spares, so they need no layout of their own.
+ *
+ * (1) A job waits for a standby node only if the goal names one. A repair takes no step here.
+ * (2) New nodes join before slots move, so that the standby has a spare for a new shard. They are placed when the shards are final.
+ * (3) A working node leaves only when every shard has a complete standby copy without it, because it may hold slots that have moved
+ *     to any of them. That does not apply if the whole region leaves.
+ */
+#include "cluster/plan/plan_priv.h"
+
+/* ---- Joining ---- */
+
+static bool join(struct draft *d)
+{
+    struct draft_node *first = NULL;
+
+    EACH_NODE (n, d) {
+        if (n->wish->joins && n->wish->leaves)
+            return draft_hold(d, PLAN_REFUSED, n, "Node %s cannot both join and leave.", draft_name(d, n));
+        if (!n->is->is_member && safety_may_join(d, n) && first == NULL)
+            first = n;
+    }
+    if (first == NULL || draft_is_held(d))
+        return false;
+    return draft_act(d, PLAN_JOIN, first, d->shards[0].master, "Add %s to the standby region %s.", draft_name(d, first), first->is->region);
+}
+
+/* ---- Placing ---- */
+
+/* Its master has given all slots away, and is about to be removed. */
+static bool is_orphan(const struct draft *d, const struct draft_node *n)
+{
+    const size_t master = n->is->master;
+
+    return n->shard == NULL && master != INVENTORY_NONE && master != n->index && d->goal->wishes[master].leaves &&
+           d->inventory->nodes[master].master == master;
+}
+
+/* New nodes may have chosen shards by themselves, and do not always choose evenly. */
+static void even_out(struct draft *d, struct draft_node *n)
+{
+    struct draft_shard *best = NULL;
+
+    EACH_SHARD (s, d)
+        if (s->placed_count + 1 < n->target->placed_count && safety_fits(n, s->bytes) &&
+            (best == NULL || s->placed_count < best->placed_count))
+            best = s;
+    if (best != NULL)
+        matching_place(n, best);
+}
+
+static void place(struct draft *d)
+{
+    EACH_NODE (n, d) {
+        const bool is_unplaced = n->healthy && (is_orphan(d, n) || (n->wish->joins && draft_is_master(n)));
+
+        if (!n->is->is_standby || n->departs || n->is->wiped)
+            continue;
+        matching_place(n, is_unplaced ? draft_wished_shard(d, n) : n->shard);
+        n->is_free = is_unplaced && n->target == NULL;
+    }
+    matching_fill(d);
+    EACH_NODE (n, d) {
+        if (n->target == NULL || !n->wish->joins)
+            continue;
+        if (n->wish->shard_of == INVENTORY_NONE)
+            even_out(d, n);
+        else if (draft_wished_shard(d, n) != NULL && n->target->placed_count > 1)
+            matching_place(n, draft_wished_shard(d, n));
+    }
+}
+
+/* Whether one of the nodes that stay in the shard has its data. */
+static bool is_covered(struct draft *d, struct draft_shard *s, struct draft_node *without)
+{
+    for (const struct draft_node *n = s->placed; n != NULL; n = n->next_placed)
+        if (n->shard == s && n->has_copy)
+            return true;
+    if (s->placed != NULL)
+        return draft_hold(d, PLAN_WAIT, s->placed, "Node %s has no complete standby copy yet.", draft_name(d, s->placed));
+    return draft_hold(d, PLAN_REFUSED, without,
+                      "Without %s, the shard of %s would have no standby copy. Replace the node, or remove the whole region.",
+                      draft_name(d, without), draft_name(d, s->master));
+}
+
+static bool replicate(struct draft *d)
+{
+    EACH_NODE (n, d) {
+        if (n->target == NULL || n->target == n->shard || !n->healthy || (n->shard != NULL && !is_covered(d, n->shard, n)) ||
+            !safety_has_space(d, n, n->target->bytes))
+            continue;
+        draft_act(d, PLAN_REPLICATE, n, n->target->master, "Make %s a standby copy of %s.", draft_name(d, n),
+                  draft_name(d, n->target->master));
+        d->step->bytes = n->target->bytes;
+        return true;
+    }
+    return false;
+}
+
+static bool newcomers_are_complete(struct draft *d)
+{
+    EACH_NODE (n, d) {
+        if (!n->is->is_standby || !n->wish->joins)
+            continue;
+        if (n->is_free && n->target == NULL)
+            return draft_hold(d, PLAN_REFUSED, n, "Node %s has the disk space for no shard that has fewer than %d standby copies.",
+                              draft_name(d, n), PLAN_COPIES_MAX);
+        if (!safety_is_ready(d, n))
+            return false;
+    }
+    return !draft_is_held(d);
+}
+
+/* ---- Leaving ---- */
+
+static bool may_remove(struct draft *d, struct draft_node *n)
+{
+    if (!n->is->up && !n->is->failed)
+        return draft_hold(d, PLAN_WAIT, n, "Node %s does not answer, but the active region still reaches it.", draft_name(d, n));
+    EACH_SHARD (s, d)
+        if (n->is->up && d->standby_count > 0 && !d->goal->accepts_risk && !is_covered(d, s, n))
+            return false;
+    return true;
+}
+
+static bool remove_node(struct draft *d)
+{
+    EACH_NODE (n, d)
+        if (n->is->is_standby && n->departs && may_remove(d, n))
+            return draft_act(d, PLAN_REMOVE, n, NULL, n->is->up ? "Remove %s from the standby region." : "Forget the standby node %s.",
+                             draft_name(d, n));
+    return false;
+}
+
+/* ---- Restarting ---- */
+
+/* The standby comes first, so that it never follows a newer version. A node that has restarted catches up before the next one stops. */
+static bool restart(struct draft *d)
+{
+    struct draft_node *next = NULL;
+
+    EACH_NODE (n, d)
+        if (next == NULL && n->is->is_standby && n->wish->restarts)
+            next = n;
+    if (next == NULL)
+        return false;
+    EACH_NODE (n, d)
+        if (n->is->up && !n->wish->restarts && !d->goal->accepts_risk && !safety_is_ready(d, n))
+            return false;
+    return draft_act(d, PLAN_RESTART, next, NULL, "Restart the standby node %s.", draft_name(d, next));
+}
+
+/* ---- The order ---- */
+
+/* A master is removed only after its standby copies have left it, because a replica cannot forget its own master. */
+static bool change(struct draft *d, const struct plan_step *active)
+{
+    if (join(d))
+        return true;
+    if (draft_is_held(d) || (active->kind != PLAN_DONE && active->kind != PLAN_REMOVE))
+        return false;
+    EACH_SHARD (s, d)
+        if (s->master->departs)
+            return false;
+    place(d);
+    return replicate(d) || (newcomers_are_complete(d) && remove_node(d));
+}
+
+void standby_plan(const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step)
+{
+    struct plan_goal own = *goal;
+    struct plan_step first;
+    struct draft d;
+
+    if (goal->job == PLAN_JOB_REPAIR || goal->job == PLAN_JOB_REBALANCE || step->kind == PLAN_WAIT || step->kind == PLAN_REFUSED)
+        return;
+    own.shards = 0;
+    own.copies = PLAN_COPIES_MAX; /* the matching then deals all free nodes out evenly */
+    draft_init_standby(&d, inventory, &own, &first);
+    if (d.unowned_slots == 0 && ((goal->job == PLAN_JOB_RESTART ? restart(&d) : change(&d, step)) || draft_is_held(&d))) {
+        plan_step_fini(step);
+        *step = first;
+    }
+    draft_fini(&d);
+}
