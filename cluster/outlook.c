@@ -4,6 +4,7 @@
  * (1) The healthy master with the lowest ID among those with cluster-repair is in charge. There is no election, because the guards of the
  *     steps make a second planner harmless.
  * (2) A node answers a stranger's PING too, but connects only to members. So only an inbound link shows that this node is a member.
+ * (3) Only the nodes of its own region count as copies for a node.
  */
 #include "cluster/outlook.h"
 
@@ -17,6 +18,11 @@
 static bool answers(const struct cluster *c, const struct node *n)
 {
     return n == c->myself || (!node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE) && n->out != NULL && n->out->pongs > 0);
+}
+
+static bool is_neighbour(const struct cluster *c, const struct node *n)
+{
+    return node_is_standby(n) == node_is_standby(c->myself);
 }
 
 /* Rule 2. A link that was silent long before ours was renewed may have been closed unnoticed, during a partition. */
@@ -52,6 +58,8 @@ static bool has_joined(const struct cluster *c)
         const struct node *n = c->nodes[i];
 
         is_known_to_voter |= node_is_voter(n) && connects_to_me(c, n);
+        if (node_is_hidden(c, n))
+            continue;
         accepting += accepts_me(c, n);
         ignoring += answers(c, n) && !connects_to_me(c, n) && c->now - n->out->created > c->config.node_timeout_ms;
     }
@@ -99,6 +107,7 @@ void outlook_get(const struct cluster *c, struct outlook *out)
         .resets = c->bus->resets,
         .is_alone = c->node_count == 1,
         .knows_slots = c->assigned_count > 0,
+        .is_standby = node_is_standby(c->myself),
         .has_joined = has_joined(c),
         .copies = median_copies(c),
         .has_majority = outlook_has_majority(c),
@@ -114,6 +123,7 @@ void outlook_get(const struct cluster *c, struct outlook *out)
         out->digest = digest_with(out->digest, c, n);
         out->is_meeting |= n->meet_sent != 0 && answers(c, n);
         out->misses_node |= !answers(c, n);
+        out->misses_active_node |= !answers(c, n) && !node_is_standby(n);
         if (may_be_in_charge(n) && (out->in_charge[0] == '\0' || strcmp(n->id, out->in_charge) < 0))
             memcpy(out->in_charge, n->id, sizeof out->in_charge);
     }
@@ -132,7 +142,7 @@ bool outlook_has_keys(const struct cluster *c)
 bool outlook_is_only_replica(const struct cluster *c)
 {
     for (size_t i = 1; i < c->node_count; i++)
-        if (c->nodes[i]->master == c->myself->master && answers(c, c->nodes[i]) && c->nodes[i]->repl_offset > 0)
+        if (c->nodes[i]->master == c->myself->master && is_neighbour(c, c->nodes[i]) && answers(c, c->nodes[i]) && c->nodes[i]->repl_offset > 0)
             return false;
     return c->myself->master != NULL;
 }
@@ -146,7 +156,7 @@ static bool shard_lacks_copy(const struct cluster *c, unsigned wanted)
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i], *master = n->master != NULL ? n->master : n;
 
-        copies[master->index] += answers(c, n) && copies[master->index] < RISK_LIST_MAX;
+        copies[master->index] += answers(c, n) && !node_is_standby(n) && copies[master->index] < RISK_LIST_MAX;
     }
     for (size_t i = 0; i < c->node_count; i++) {
         if (!node_is_voter(c->nodes[i]))
@@ -171,5 +181,22 @@ const char *outlook_why_not_ready(const struct cluster *c, unsigned copies)
         return answers(c, me->master) && !connects_to_me(c, me->master) ? "not joined" : NULL;
     if (!has_joined(c))
         return "not joined";
+    if (node_is_standby(me))
+        return NULL;
     return c->assigned_count < SLOTS || shard_lacks_copy(c, copies) ? "needed as a copy" : NULL;
+}
+
+void outlook_print_standby(const struct cluster *c, struct buf *out)
+{
+    unsigned count = 0;
+
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+        const char *state = node_is(n, NODE_NOADDR) ? "replaced" : node_is(n, NODE_PFAIL | NODE_FAIL) ? "unreachable" : "reachable";
+
+        if (node_is_standby(n) && !node_is(n, NODE_HANDSHAKE))
+            buf_append_format(out, "standby_node%u:id=%s,ip=%s,port=%u,tls_port=%u,bus_port=%u,master=%s,state=%s,region=%s,hostname=%s\r\n",
+                              count++, n->id, n->ip, n->port, n->tls_port, n->bus_port, n->master != NULL ? n->master->id : "", state,
+                              n->region, n->hostname);
+    }
 }

@@ -4,6 +4,7 @@
 #ifndef CAIRN_CLUSTER_OUTLOOK_H
 #define CAIRN_CLUSTER_OUTLOOK_H
 
+#include "base/buf.h"
 #include "cluster/model/step.h"
 
 enum { OUTLOOK_COPIES_MIN = 2 }; /* of each shard, unless a directive names the number */
@@ -16,9 +17,10 @@ struct outlook {
 
     bool is_alone;   /* it knows no other node, and is meeting none */
     bool is_meeting; /* a node that answers has not confirmed a MEET yet */
-    bool knows_slots;
+    bool knows_slots, is_standby;
     bool has_joined;  /* it belongs to a cluster with slots, which has not forgotten it */
     bool misses_node; /* a member does not answer */
+    bool misses_active_node;
     unsigned copies;  /* the median number of nodes in a shard */
 
     bool has_majority;
@@ -40,5 +42,8 @@ bool outlook_is_only_replica(const struct cluster *c);
 
 /* Why this node does not fill its place in the cluster, or NULL. `copies` is the wanted number; 0 stands for what most shards have. */
 const char *outlook_why_not_ready(const struct cluster *c, unsigned copies);
+
+/* The lines of INFO standby. */
+void outlook_print_standby(const struct cluster *c, struct buf *out);
 
 #endif

@@ -3,6 +3,7 @@ room(cluster_admin
         admin.c
         census.c
         census_inventory.c
+        census_regions.c
         directive.c
         info_text.c
         members.c

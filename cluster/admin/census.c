@@ -69,6 +69,7 @@ static msec_t timeout_of(const struct census_options *o)
 static enum err list_cluster(const struct admin *a, const struct census_options *o, const struct net_call *seed, struct node_table *t)
 {
     struct net_call call = {.to = seed->to, .timeout_ms = timeout_of(o)};
+    const bool has_region = info_text_field(bulk_of(seed, ASK_INFO), "region_name").data != NULL;
     char id[NODE_TABLE_ID_SIZE];
     struct node_row *myself;
     enum err e;
@@ -76,12 +77,16 @@ static enum err list_cluster(const struct admin *a, const struct census_options 
     NET_CALL_ADD(&call, "CLUSTER", "SHARDS");
     if (!o->restricted)
         NET_CALL_ADD(&call, "CLUSTER", "NODES");
+    if (has_region)
+        NET_CALL_ADD(&call, "INFO", "standby");
     a->call(a->context, &call, 1);
-    e = node_table_read_nodes(t, bulk_of(&call, 1));
+    e = o->restricted ? OK : node_table_read_nodes(t, bulk_of(&call, 1));
     if (e == OK)
         e = node_table_read_shards(t, net_call_reply(&call, 0), a->tls);
     if (e == OK && t->count == 0)
         e = net_call_result(&call);
+    if (e == OK && has_region)
+        e = node_table_read_standby(t, bulk_of(&call, call.count - 1), a->tls);
     info_text_copy(id, sizeof id, info_text_field(bulk_of(seed, ASK_INFO), "node_id"));
     myself = node_table_find(t, id);
     if (myself != NULL)
@@ -201,19 +206,26 @@ static void read_report(const struct census *c, struct census_node *n, struct ne
     }
 }
 
+static const char *why_not_asked(const struct census_options *o, const struct census_node *n)
+{
+    return n->endpoint.port == 0 ? "it has no address" : o->active_only && n->row.is_standby ? "it is in the standby region" : NULL;
+}
+
 static enum err ask_all(const struct admin *a, const struct census_options *o, struct census *c)
 {
     struct net_call *calls = xcalloc(c->count, sizeof *calls), *next = calls;
     enum err e = OK;
 
     for (size_t i = 0; i < c->count; i++)
-        if (c->nodes[i].endpoint.port != 0)
+        if (why_not_asked(o, &c->nodes[i]) == NULL)
             prepare(c, o, &c->nodes[i], next++);
     a->call(a->context, calls, (size_t)(next - calls));
     next = calls;
     for (size_t i = 0; i < c->count; i++) {
-        if (c->nodes[i].endpoint.port == 0) {
-            snprintf(c->nodes[i].problem, sizeof c->nodes[i].problem, "it has no address");
+        const char *why = why_not_asked(o, &c->nodes[i]);
+
+        if (why != NULL) {
+            snprintf(c->nodes[i].problem, sizeof c->nodes[i].problem, "%s", why);
             continue;
         }
         if (next->error == ERR_CLOSED)
@@ -288,6 +300,7 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
     for (size_t i = 0; i < t->count; i++)
         if (t->rows[i].is_myself || is_process(&c->nodes[i], bulk_of(seed, ASK_INFO)))
             c->seed = i;
+    census_find_regions(c);
     census_make_inventory(c, t);
     return OK;
 }

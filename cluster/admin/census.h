@@ -15,6 +15,7 @@ struct census_options {
     size_t candidate_count;
     bool slot_bytes;   /* also ask the masters for the size of each slot */
     bool restricted;   /* send only commands that the user of the nodes' own links may run */
+    bool active_only;  /* list the nodes of a standby region, but do not ask them */
     msec_t timeout_ms; /* for silent nodes, which all wait side by side; 0 stands for CENSUS_TIMEOUT_MS */
 };
 
@@ -43,6 +44,9 @@ struct census {
     size_t count;
     size_t seed;        /* the node whose list was used */
     size_t *candidates; /* the node of each candidate in the options */
+
+    /* As the seed sees them, or empty. In a cluster without slots, the seed's own region counts as the active one. */
+    char active_region[NODE_TABLE_REGION_SIZE], standby_region[NODE_TABLE_REGION_SIZE];
 };
 
 /* It fails only if no seed answers, or if the caller cancels it. */
@@ -61,6 +65,21 @@ bool census_node_is_at(const struct census_node *n, const struct net_endpoint *a
 
 /* Whether a member has been reset, and the others have yet to forget it. */
 bool census_node_has_left(const struct census *c, const struct census_node *n);
+
+/* Whether the node says that its region is active, although the seed takes it for the standby. */
+bool census_node_is_rival(const struct census_node *n);
+
+bool census_node_is_standby_of(const struct census_node *n, const struct census_node *master);
+
+/* How many seconds the best standby copy of a master's shard is behind, or -1 if no node says so. */
+double census_standby_lag(const struct census *c, const struct census_node *master);
+
+/* Fails if the seed has missed a promotion or a switchover that another member knows of. */
+enum err census_require_current(const struct census *c) WARN_UNUSED;
+
+/* Fails unless a member is in this region. NULL stands for all regions, here and in the next function. */
+enum err census_require_region(const struct census *c, const char *region) WARN_UNUSED;
+bool census_node_is_in(const struct census_node *n, const char *region);
 
 /* Whether an item of CLUSTER GETSLOTMIGRATIONS has not ended yet. */
 bool census_migration_is_running(const struct answer *migration);

@@ -46,12 +46,14 @@ static void describe(const struct census *c, const struct census_node *n, struct
     info_text_copy(out->host, sizeof out->host, slice_str(n->endpoint.host));
     info_text_copy(out->machine, sizeof out->machine, slice_str(n->row.endpoint.host[0] != '\0' ? n->row.endpoint.host : n->ip));
     info_text_copy(out->zone, sizeof out->zone, zone.data != NULL ? zone : slice_str(n->row.zone));
+    info_text_copy(out->region, sizeof out->region, slice_str(n->row.region));
     out->port = n->endpoint.port;
     out->is_member = n->is_member;
     out->is_foreign = is_foreign(c, n);
     out->is_witness_only = n->row.is_witness;
+    out->is_standby = n->row.is_standby;
     out->up = n->answered;
-    out->sick = info_text_is(info, "loading", "1") || info_text_is(info, "health_ok", "0") ||
+    out->sick = info_text_is(info, "loading", "1") || info_text_is(info, "health_ok", "0") || census_node_is_rival(n) ||
                 (info_text_is(info, "role", "master") && info_text_is(info, "data_loss_detected", "1"));
     out->wiped = n->row.has_lost_address;
     out->failed = n->row.is_failed || out->wiped;
@@ -85,6 +87,8 @@ static size_t master_of(const struct census *c, size_t index)
 /* The seed may still list a former master, so the replica must have the history of the one that is listed. */
 static bool is_complete(const struct census_node *n, const struct census_node *master)
 {
+    if (n->row.is_standby && info_text_number(census_info(n), "region_data_time_ms") == 0 && master->row.slot_count > 0)
+        return false;
     return info_text_is(census_info(n), "master_link_status", "up") &&
            slice_equal(info_text_field(census_info(n), "master_replid"), info_text_field(census_info(master), "master_replid"));
 }

@@ -1,5 +1,5 @@
 /*
- * directive.c - the patterns of the secret and of the local directives.
+ * directive.c - the patterns of the secret, the local and the regional directives.
  */
 #include "cluster/admin/directive.h"
 
@@ -22,6 +22,11 @@ bool directive_is_secret(struct slice name)
 bool directive_is_local(struct slice name)
 {
     return matches(name,
-                   "port *-port bind *-bind bind-source-addr unixsocket *-announce-* availability-zone syslog-ident *cpulist "
+                   "port *-port bind *-bind bind-source-addr unixsocket *-announce-* availability-zone region syslog-ident *cpulist "
                    "dir *-dir aclfile pidfile logfile dbfilename cluster-config-file tls-*-file tls-*-pass import replicaof slaveof");
+}
+
+bool directive_is_regional(struct slice name)
+{
+    return matches(name, "archive-* cluster-seeds sync-min-copies");
 }

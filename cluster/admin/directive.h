@@ -12,4 +12,7 @@ bool directive_is_secret(struct slice name);
 /* Whether it describes a node's own addresses, files or role, and so is expected to differ. */
 bool directive_is_local(struct slice name);
 
+/* Whether the two regions may have different values. */
+bool directive_is_regional(struct slice name);
+
 #endif

@@ -172,6 +172,8 @@ static enum err forget_at(const struct operation *op, const struct census_node *
     if (n == op->node || !n->is_member || !n->answered)
         return OK;
     e = operation_send(op, n, NET_WORDS("FORGET", op->node->row.id));
+    if (e == ERR_AGAIN && n->row.is_standby) /* its view may be old, and the active region does not wait for it */
+        return OK;
     return e == ERR_AGAIN && strstr(err_text(), "Unknown node") != NULL ? OK : e;
 }
 

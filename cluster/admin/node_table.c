@@ -214,6 +214,42 @@ enum err node_table_read_shards(struct node_table *t, const struct answer *shard
     return OK;
 }
 
+/* ---- INFO standby ---- */
+
+static enum err read_standby_node(struct node_table *t, struct slice line, bool tls)
+{
+    struct node_row row = {.is_standby = true}, *known;
+
+    if (!node_table_read_id(info_text_item(line, "id"), row.id))
+        return malformed("ID");
+    read_host(info_text_item(line, "ip"), row.endpoint.host);
+    read_host(info_text_item(line, "hostname"), row.hostname);
+    row.endpoint.port = port_of(info_text_item(line, tls ? "tls_port" : "port"));
+    row.bus_port = port_of(info_text_item(line, "bus_port"));
+    info_text_copy(row.region, sizeof row.region, info_text_item(line, "region"));
+    row.is_master = !node_table_read_id(info_text_item(line, "master"), row.master);
+    row.has_lost_address = info_text_lists(line, "state=replaced");
+    row.is_failed = !info_text_lists(line, "state=reachable");
+    known = node_table_find(t, row.id);
+    if (known == NULL)
+        return add_row(t, &row);
+    known->is_standby = known->slot_count == 0; /* the regions may have changed their roles between the two replies */
+    known->is_failed |= row.is_failed;
+    memcpy(known->region, row.region, sizeof row.region);
+    return OK;
+}
+
+enum err node_table_read_standby(struct node_table *t, struct slice info, bool tls)
+{
+    while (info.size > 0) {
+        struct slice line = info_text_take(&info, '\n');
+
+        if (slice_starts(info_text_take(&line, ':'), "standby_node"))
+            TRY(read_standby_node(t, info_text_take(&line, '\r'), tls));
+    }
+    return OK;
+}
+
 /* ---- INFO group ---- */
 
 static enum err read_group_node(struct node_table *t, struct slice line, bool tls)
@@ -230,6 +266,8 @@ static enum err read_group_node(struct node_table *t, struct slice line, bool tl
     row.is_witness = info_text_lists(line, "role=witness");
     row.is_failed = !info_text_lists(line, "reachable=1");
     row.is_in_sync = info_text_lists(line, "in_sync=1");
+    row.is_standby = !row.is_master && info_text_lists(line, "standby=1");
+    info_text_copy(row.region, sizeof row.region, info_text_item(line, "region"));
     TRY(add_row(t, &row));
     return row.is_master ? give_slots(t, t->count - 1, 0, SLOTS - 1) : OK;
 }

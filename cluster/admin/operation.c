@@ -71,19 +71,33 @@ enum err operation_send_in_role(const struct operation *op, const char *subcomma
     return operation_send(op, op->node, NET_WORDS(subcommand, argument));
 }
 
+void operation_ask_for_view(const struct census *c, struct net_call *call)
+{
+    NET_CALL_ADD(call, "CLUSTER", "NODES");
+    if (c->active_region[0] != '\0')
+        NET_CALL_ADD(call, "INFO", "standby");
+}
+
+enum err operation_read_view(const struct net_call *call, struct node_table *view)
+{
+    TRY(operation_outcome(net_call_result(call)));
+    TRY(node_table_read_nodes(view, buf_slice(&net_call_reply(call, 0)->text)));
+    return node_table_read_standby(view, buf_slice(&net_call_reply(call, 1)->text), false);
+}
+
 static enum err ask_view(const struct operation *op, const struct census_node *n, operation_condition *holds, bool *out)
 {
-    struct node_table *view;
-    struct answer nodes;
+    struct node_table *view = xcalloc(1, sizeof *view);
+    struct net_call call = {.to = n->endpoint};
     enum err e;
 
-    TRY(operation_outcome(ADMIN_ASK(op->admin, &n->endpoint, &nodes, "CLUSTER", "NODES")));
-    view = xcalloc(1, sizeof *view);
-    e = node_table_read_nodes(view, buf_slice(&nodes.text));
+    operation_ask_for_view(op->census, &call);
+    op->admin->call(op->admin->context, &call, 1);
+    e = operation_read_view(&call, view);
     *out = e == OK && holds(op, view);
     node_table_fini(view);
     free(view);
-    answer_free(&nodes);
+    net_call_fini(&call);
     return e;
 }
 
@@ -108,5 +122,13 @@ enum err operation_await(const struct operation *op, const char *what, operation
 
 enum err operation_provision(const struct operation *op, const struct census_node *from, const struct census_node *to)
 {
-    return operation_outcome(provision_settings(op->admin, &(struct provision){.from = &from->endpoint, .to = &to->endpoint}));
+    const struct census *c = op->census;
+    struct provision p = {.from = &from->endpoint, .to = &to->endpoint, .is_group = c->kind == CENSUS_GROUP};
+
+    if (from->row.is_standby == to->row.is_standby)
+        p.archive_from = p.from;
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && p.archive_from == NULL; n++)
+        if (n->is_member && n->row.is_standby == to->row.is_standby && info_text_is(census_info(n), "archive_enabled", "1"))
+            p.archive_from = &n->endpoint;
+    return operation_outcome(provision_settings(op->admin, &p));
 }

@@ -32,6 +32,10 @@ enum err operation_send(const struct operation *op, const struct census_node *to
 /* The same for a subcommand that deletes the data of op->node. The node must still have the master that the census found. */
 enum err operation_send_in_role(const struct operation *op, const char *subcommand, const char *argument) WARN_UNUSED;
 
+/* The commands for a node's list of the members in both regions, and the parser of their replies. */
+void operation_ask_for_view(const struct census *c, struct net_call *call);
+enum err operation_read_view(const struct net_call *call, struct node_table *view) WARN_UNUSED;
+
 /* Waits until the condition holds in the list of nodes of the seed, and of the operation's nodes. ERR_AGAIN after OPERATION_GOSSIP_MS. */
 typedef bool operation_condition(const struct operation *op, const struct node_table *view);
 enum err operation_await(const struct operation *op, const char *what, operation_condition *holds) WARN_UNUSED;
@@ -42,7 +46,7 @@ enum err operation_confirm_unchanged(const struct operation *op, const struct ce
 /* Asks for one section of INFO. It frees what *out held before. */
 enum err operation_info(const struct operation *op, const struct census_node *n, const char *section, struct answer *out) WARN_UNUSED;
 
-/* Copies users and settings. */
+/* Copies users and settings. Those of the archive come only from the node's own region. */
 enum err operation_provision(const struct operation *op, const struct census_node *from, const struct census_node *to) WARN_UNUSED;
 
 /* ---- members.c ---- */

@@ -116,9 +116,10 @@ enum err perform_step(const struct admin *a, const struct census *c, const struc
 
 /* ---- Settling ---- */
 
+/* No job waits for a standby node that is cut off. */
 static bool takes_part(const struct census *c, const struct census_node *n)
 {
-    return n->is_member && n->answered && !census_node_has_left(c, n);
+    return n->is_member && n->answered && !census_node_has_left(c, n) && !(n->row.is_standby && n->row.is_failed);
 }
 
 static enum err check_report(const struct census *c, size_t index, bool all_answer)
@@ -138,8 +139,7 @@ static enum err check_report(const struct census *c, size_t index, bool all_answ
 
 static enum err check_view(const struct census *c, const struct net_call *call, struct node_table *view)
 {
-    TRY(operation_outcome(net_call_result(call)));
-    TRY(node_table_read_nodes(view, buf_slice(&net_call_reply(call, 0)->text)));
+    TRY(operation_read_view(call, view));
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
         const struct node_row *row = node_table_find(view, n->row.id);
 
@@ -161,7 +161,7 @@ static enum err check_views(const struct admin *a, const struct census *c, size_
         if (!takes_part(c, &c->nodes[i]))
             continue;
         calls[count].to = c->nodes[i].endpoint;
-        NET_CALL_ADD(&calls[count++], "CLUSTER", "NODES");
+        operation_ask_for_view(c, &calls[count++]);
     }
     a->call(a->context, calls, count);
     for (size_t i = 0; i < count; i++) {
@@ -180,9 +180,9 @@ enum err perform_check_settled(const struct admin *a, const struct census *c)
     bool all_answer = true;
 
     for (size_t i = 0; i < c->count; i++)
-        all_answer &= !c->nodes[i].is_member || takes_part(c, &c->nodes[i]);
+        all_answer &= !c->nodes[i].is_member || c->nodes[i].row.is_standby || takes_part(c, &c->nodes[i]);
     for (size_t i = 0; i < c->count; i++)
-        if (takes_part(c, &c->nodes[i]))
+        if (takes_part(c, &c->nodes[i]) && !c->nodes[i].row.is_standby)
             TRY(check_report(c, i, all_answer));
     for (size_t first = 0; first < c->count && c->kind == CENSUS_CLUSTER; first += VIEWS_AT_ONCE)
         TRY(check_views(a, c, first));

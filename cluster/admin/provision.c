@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "cluster/admin/info_text.h"
 
-enum { SETTINGS, USERS, ACL_FILE };
+enum { SETTINGS, USERS, ACL_FILE, ARCHIVE };
 
 static const char *const SAVE_CONFIG[] = {"CONFIG", "REWRITE"}, *const SAVE_USERS[] = {"ACL", "SAVE"};
 
@@ -86,6 +86,17 @@ static enum err copy_settings(const struct admin *a, const struct provision *p, 
     return apply(a, &change, SAVE_CONFIG);
 }
 
+static enum err copy_archive(const struct admin *a, const struct provision *p, const struct answer *present)
+{
+    struct answer wanted;
+    enum err e;
+
+    TRY(ADMIN_ASK(a, p->archive_from, &wanted, "CONFIG", "GET", "archive-*"));
+    e = copy_settings(a, p, &wanted, present);
+    answer_free(&wanted);
+    return e;
+}
+
 /* ---- Users, as the lines of ACL LIST: "user NAME RULE ..." ---- */
 
 static struct slice take_user_name(struct slice *line)
@@ -157,10 +168,11 @@ enum err provision_settings(const struct admin *a, const struct provision *p)
     enum err e;
 
     for (size_t i = 0; i < 2; i++) {
-        NET_CALL_ADD(&calls[i], "CONFIG", "GET", "archive-*", "sync-*", "masteruser", "masterauth");
+        NET_CALL_ADD(&calls[i], "CONFIG", "GET", "sync-*", "masteruser", "masterauth");
         NET_CALL_ADD(&calls[i], "ACL", "LIST");
         NET_CALL_ADD(&calls[i], "CONFIG", "GET", "aclfile");
     }
+    NET_CALL_ADD(&calls[1], "CONFIG", "GET", "archive-*");
     a->call(a->context, calls, 2);
     e = net_call_result(&calls[0]);
     if (e == OK)
@@ -169,6 +181,8 @@ enum err provision_settings(const struct admin *a, const struct provision *p)
         e = copy_users(a, &calls[0], &calls[1]);
     if (e == OK)
         e = copy_settings(a, p, net_call_reply(&calls[0], SETTINGS), net_call_reply(&calls[1], SETTINGS));
+    if (e == OK && p->archive_from != NULL)
+        e = copy_archive(a, p, net_call_reply(&calls[1], ARCHIVE));
     net_call_fini(&calls[0]);
     net_call_fini(&calls[1]);
     return e;

@@ -8,6 +8,7 @@
 
 struct provision {
     const struct net_endpoint *from, *to;
+    const struct net_endpoint *archive_from; /* the model for the archive-* settings; with NULL the node keeps its own */
     bool is_group; /* a group replicates its users, and derives its sync-* settings */
 };
 

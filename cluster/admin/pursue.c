@@ -92,7 +92,7 @@ static void choose_seeds(struct run *r, const struct census *c, const struct pla
         const size_t i = (c->seed + k) % c->count;
         const bool is_preferred = i == c->seed || !goal->wishes[i].leaves;
 
-        if (c->nodes[i].is_member && c->nodes[i].answered && is_preferred == (k < c->count))
+        if (c->nodes[i].is_member && c->nodes[i].answered && !c->nodes[i].row.is_standby && is_preferred == (k < c->count))
             r->seeds[count++] = c->nodes[i].endpoint;
     }
     if (count > 0) {
@@ -128,12 +128,15 @@ static enum err advance(struct run *r, const struct census *c, struct plan_goal 
     struct plan_step step;
     enum err e;
 
+    TRY(census_require_current(c));
     TRY(r->pursuit->aim(r->pursuit->context, c, goal));
+    choose_seeds(r, c, goal);
+    if (c->nodes[c->seed].row.is_standby) /* its list is out of date while the link is cut */
+        return err_set(r->options.seeds == r->seeds ? ERR_AGAIN : ERR_IO, "no node of the active region %s has answered", c->active_region);
     if (r->copies == 0)
         r->copies = plan_usual_copies(&c->inventory, goal);
     if (goal->copies == 0)
         goal->copies = r->copies;
-    choose_seeds(r, c, goal);
     if (!r->has_plan)
         TRY(look_ahead(r, c, goal));
     if (r->is_done)

@@ -12,7 +12,8 @@
 
 #include <stdio.h>
 
-enum { NODES_MIN = 3, NODES_MAX = 7, DATA_NODES_MIN = 2, ENTRIES_MAX = 2 * NODES_MAX, LIST_SIZE = ENTRIES_MAX * NET_ENDPOINT_TEXT_SIZE };
+enum { NODES_MIN = 3, NODES_MAX = 7, DATA_NODES_MIN = 2 }; /* in each region */
+enum { ENTRIES_MAX = 4 * NODES_MAX, LIST_SIZE = ENTRIES_MAX * (NODE_TABLE_REGION_SIZE + NET_ENDPOINT_TEXT_SIZE) };
 
 struct entry {
     struct net_endpoint listed;
@@ -43,9 +44,10 @@ static enum err find_master(struct change *c)
         TRY(census_take(c->admin, &options, &c->census));
         if (c->census->kind != CENSUS_GROUP)
             return err_set(ERR_INVALID, "%s is not a node of a group", NET_ENDPOINT_TEXT(&c->wanted->seed));
+        TRY(census_require_current(c->census));
         for (size_t i = 0; i < c->census->count; i++) {
             c->master = &c->census->nodes[i];
-            if (c->master->is_member && info_text_is(census_info(c->master), "group_role", "master"))
+            if (c->master->is_member && !c->master->row.is_standby && info_text_is(census_info(c->master), "group_role", "master"))
                 return OK;
         }
         info_text_copy(why, sizeof why, info_text_field(census_info(&c->census->nodes[c->census->seed]), "group_waiting_for"));
@@ -66,9 +68,14 @@ static bool lists(struct slice list, const struct census_node *n)
 {
     struct net_endpoint address;
 
-    while (list.size > 0)
-        if (net_endpoint_parse(info_text_take(&list, ' '), &address) && census_node_is_at(n, &address))
+    while (list.size > 0) {
+        struct slice word = info_text_take(&list, ' ');
+
+        if (slice_contains(word, "/"))
+            (void)info_text_take(&word, '/');
+        if (net_endpoint_parse(word, &address) && census_node_is_at(n, &address))
             return true;
+    }
     return false;
 }
 
@@ -146,7 +153,35 @@ static enum err read_entries(struct change *c)
 
 static bool will_have_copy(const struct entry *e)
 {
-    return !e->leaves && !e->is_witness && e->node->answered && (e->joins || e->node->row.is_in_sync);
+    return !e->leaves && !e->is_witness && e->node->answered && !e->node->row.is_standby && (e->joins || e->node->row.is_in_sync);
+}
+
+/* Whether the standby answers does not matter here, so that a cut link stops no change. */
+static enum err require_sound_standby(const struct change *c)
+{
+    const char *region = NULL;
+    unsigned nodes = 0, data_nodes = 0;
+
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
+        const struct node_row *row = &e->node->row;
+
+        if (e->leaves)
+            continue;
+        if (e->node->answered && c->wanted->joining_count > 0 && (row->region[0] == '\0') != (c->master->row.region[0] == '\0'))
+            return err_set(ERR_INVALID, "only one of %s and %s has a region: first set the directive region on all nodes",
+                           ADDRESS_OF(e->node), ADDRESS_OF(c->master));
+        if (!row->is_standby)
+            continue;
+        if (region != NULL && strcmp(region, row->region) != 0)
+            return err_set(ERR_INVALID, "a group has one standby region, but these nodes name %s and %s", region, row->region);
+        region = row->region;
+        nodes++;
+        data_nodes += !e->is_witness;
+    }
+    if (nodes > 0 && (nodes < NODES_MIN || nodes > NODES_MAX || data_nodes < DATA_NODES_MIN))
+        return err_set(ERR_INVALID, "a standby region needs %d to %d nodes, at least %d of them with data, but %s would have %u and %u",
+                       NODES_MIN, NODES_MAX, DATA_NODES_MIN, region, nodes, data_nodes);
+    return OK;
 }
 
 static enum err require_safe(const struct change *c)
@@ -156,6 +191,8 @@ static enum err require_safe(const struct change *c)
     bool loses_copy = false;
 
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
+        if (e->node->row.is_standby)
+            continue;
         nodes += !e->leaves;
         data_nodes += !e->leaves && !e->is_witness;
         running += !e->leaves && e->node->answered;
@@ -174,14 +211,19 @@ static enum err require_safe(const struct change *c)
 
 /* ---- Applying a list ---- */
 
+/* With a standby, each word of group-nodes begins with its region. */
 static void print_list(const struct change *c, bool only_witnesses, char out[LIST_SIZE])
 {
+    bool with_regions = false;
     size_t size = 0;
 
     out[0] = '\0';
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
+        with_regions |= e->is_listed && e->node->row.is_standby && !only_witnesses;
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
         if (e->is_listed && (e->is_witness || !only_witnesses) && size < LIST_SIZE)
-            size += (size_t)snprintf(out + size, LIST_SIZE - size, "%s%s", size > 0 ? " " : "", NET_ENDPOINT_TEXT(&e->listed));
+            size += (size_t)snprintf(out + size, LIST_SIZE - size, "%s%s%s%s", size > 0 ? " " : "", with_regions ? e->node->row.region : "",
+                                     with_regions ? "/" : "", NET_ENDPOINT_TEXT(&e->listed));
 }
 
 static enum err send_list(const struct change *c, const struct census_node *n)
@@ -197,6 +239,15 @@ static enum err send_list(const struct change *c, const struct census_node *n)
     return provision_set(c->admin, &n->endpoint, NET_WORDS("group-nodes", nodes, "group-witnesses", witnesses, "group-bootstrap", "no"));
 }
 
+static bool has_joined(const struct census *now, const struct census_node *n, struct slice voters)
+{
+    if (!info_text_is(census_info(n), "group_state", "ok"))
+        return false;
+    if (n->row.is_standby)
+        return !n->row.is_failed && (n->row.is_witness || now->inventory.nodes[n - now->nodes].complete);
+    return info_text_lists(voters, n->row.id) && (n->row.is_witness || info_text_is(census_info(n), "sync_is_member", "1"));
+}
+
 /* Whether the master's record has the new nodes, and none that are unlisted. */
 static bool is_applied(const struct change *c, const struct census *now, struct slice info)
 {
@@ -210,9 +261,7 @@ static bool is_applied(const struct change *c, const struct census *now, struct 
                 n = &now->nodes[i];
         if (!e->is_listed && (n != NULL || info_text_lists(voters, e->node->row.id)))
             return false;
-        if (e->joins && (n == NULL || !info_text_lists(voters, n->row.id) || !info_text_is(census_info(n), "group_state", "ok")))
-            return false;
-        if (e->joins && !e->is_witness && !info_text_is(census_info(n), "sync_is_member", "1"))
+        if (e->joins && (n == NULL || !has_joined(now, n, voters)))
             return false;
     }
     return true;
@@ -266,8 +315,7 @@ static enum err apply_list(const struct change *c)
         return OK;
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
         if (e->joins && !e->node->row.is_in_sync)
-            TRY(provision_settings(c->admin,
-                                   &(struct provision){.from = &c->master->endpoint, .to = &e->node->endpoint, .is_group = true}));
+            TRY(operation_provision(&(struct operation){.admin = c->admin, .census = c->census}, c->master, e->node));
         if (e->is_listed && e->node != c->master)
             TRY(send_list(c, e->node));
     }
@@ -295,18 +343,19 @@ static enum err hand_over(struct change *c)
 static enum err run(struct change *c)
 {
     bool master_leaves = false, some_leave_later = false;
-    unsigned listed = 0;
+    unsigned listed[2] = {0}; /* in the active region and in the standby */
 
     TRY(find_master(c));
     TRY(read_entries(c));
+    TRY(require_sound_standby(c));
     TRY(require_safe(c));
     for (struct entry *e = c->entries; e < c->entries + c->count; e++) {
         e->is_listed &= !e->leaves || e->node->answered;
-        listed += e->is_listed;
+        listed[e->node->row.is_standby] += e->is_listed;
         some_leave_later |= e->leaves && e->is_listed;
         master_leaves |= e->leaves && e->node == c->master;
     }
-    if (listed > NODES_MAX)
+    if (listed[0] > NODES_MAX || listed[1] > NODES_MAX)
         return err_set(ERR_INVALID, "a group has at most %d nodes at a time: remove a node first", NODES_MAX);
     if (some_leave_later && c->wanted->joining_count > 0)
         TRY(apply_list(c));

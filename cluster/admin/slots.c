@@ -146,7 +146,7 @@ static enum err require_protection(const struct operation *op)
 
 static bool is_in_target_shard(const struct operation *op, const struct census_node *n)
 {
-    return n->answered && (n == op->other || strcmp(n->row.master, op->other->row.id) == 0);
+    return n->answered && !n->row.is_standby && (n == op->other || strcmp(n->row.master, op->other->row.id) == 0);
 }
 
 /* The earlier migrations of the step may have taken hours. Meanwhile the target may have lost a copy, or a stranger got an address. */

@@ -6,6 +6,7 @@
  * (2) Before every call it checks that it is still in charge, has a majority and is not paused. That only keeps planners from disturbing
  *     each other: the data is protected by the guards of the nodes that carry out a step.
  * (3) It holds no connection while there is nothing to do.
+ * (4) It never calls a node of a standby region.
  */
 #include "server/repair/controller.h"
 
@@ -39,6 +40,8 @@ static bool may_act(struct task *t, const struct outlook *o)
         task_report(t, "paused", "An operator has sent CLUSTER REPAIR PAUSE.");
     else if (!o->knows_slots)
         task_report(t, "waiting", "This node has not joined a cluster with slots.");
+    else if (o->is_standby)
+        task_report(t, "standby", "This node is in the standby region.");
     else if (!o->has_majority)
         task_report(t, "waiting", "This node reaches no majority.");
     else if (o->is_held)
@@ -159,7 +162,7 @@ static bool has_namesake(const struct census *c, const struct census_node *gone)
 static void judge_by_names(struct census *c)
 {
     for (size_t i = 0; i < c->count; i++)
-        if (!c->nodes[i].answered && c->nodes[i].row.hostname[0] != '\0')
+        if (!c->nodes[i].answered && !c->nodes[i].row.is_standby && c->nodes[i].row.hostname[0] != '\0')
             c->inventory.nodes[i].wiped = c->inventory.nodes[i].failed && has_namesake(c, &c->nodes[i]);
 }
 
@@ -213,7 +216,7 @@ static void rest(struct controller *c, const struct census *census)
     bool all_answer = true;
 
     for (size_t i = 0; i < census->count; i++)
-        all_answer &= census->nodes[i].answered;
+        all_answer &= census->nodes[i].answered || census->nodes[i].row.is_standby;
     c->announced[0] = '\0';
     task_report(c->task, "idle", "%s", "");
     if (all_answer)
@@ -261,13 +264,15 @@ static enum err check_user(const struct controller *c)
 
 static void run_round(struct controller *c)
 {
+    struct census_options options = {.seed_count = 1, .slot_bytes = true, .active_only = true};
     struct census *census = NULL;
     enum err e;
 
     connect_as_administrator(c);
+    options.seeds = &c->connections->self;
     e = check_user(c);
     if (e == OK)
-        e = census_take(&c->admin, &(struct census_options){.seeds = &c->connections->self, .seed_count = 1, .slot_bytes = true}, &census);
+        e = census_take(&c->admin, &options, &census);
     if (e == OK)
         e = advance(c, census);
     if (e != OK && e != ERR_CLOSED) {
@@ -284,7 +289,7 @@ void controller_run(void *context)
     struct outlook o;
 
     while (task_await(c.task, "cluster-repair", &o)) {
-        if (!o.misses_node)
+        if (!o.misses_active_node)
             c.usual_copies = o.copies;
         if (atomic_exchange(&c.task->reconfigured, false))
             task_hurry(c.task);

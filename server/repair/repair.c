@@ -31,6 +31,17 @@ static void write_info(void *context, struct buf *out)
                       o.in_charge, o.is_paused, atomic_load(&r->controller.steps), atomic_load(&r->controller.failures));
 }
 
+static void read_standby(void *out, struct cluster *core)
+{
+    outlook_print_standby(core, out);
+}
+
+static void write_standby(void *node, struct buf *out)
+{
+    if (node_cluster(node) != NULL)
+        cluster_service_read(node_cluster(node), read_standby, out);
+}
+
 static void reconfigure(struct task *t)
 {
     atomic_store(&t->reconfigured, true);
@@ -65,6 +76,7 @@ struct repair *repair_new(struct node *n)
     task_init(&r->seeds, n, "seeds");
     task_init(&r->controller, n, "self_repair");
     watch_section_add(node_watch(n), "repair", write_info, r);
+    watch_section_add(node_watch(n), "standby", write_standby, n);
     config_on_change(node_config(n), "cluster-seeds", CONFIG_APPLY, on_seeds, r);
     for (size_t i = 0; i < sizeof goal / sizeof *goal; i++)
         config_on_change(node_config(n), goal[i], CONFIG_APPLY, on_goal, r);

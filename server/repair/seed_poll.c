@@ -87,6 +87,9 @@ static enum err read_seed(const struct admin *a, const struct net_call *call, st
         TRY(read_older_seed(a, s));
     } else {
         TRY(node_table_read_shards(&s->members, net_call_reply(call, ASK_SHARDS), a->tls));
+        TRY(node_table_read_standby(&s->members, info, a->tls));
+        s->generation = info_text_number(info, "region_generation");
+        s->is_standby = info_text_is(info, "region_role", "standby");
         info_text_copy(s->id, sizeof s->id, info_text_field(info, "node_id"));
         s->bus_port = (uint16_t)info_text_number(info, "cluster_bus_port");
         s->has_joined = info_text_is(info, "cluster_joined", "1");
@@ -102,6 +105,16 @@ static void drop_result(struct seed_poll *p)
     p->problem[0] = '\0';
 }
 
+/* After a promotion, the old region knows neither the new members nor the forgotten ones. Nor does a standby whose link is cut. */
+static void distrust_stale_seeds(struct seed_poll *p)
+{
+    for (struct seed *s = p->seeds; s < p->seeds + p->count; s++)
+        for (const struct seed *other = p->seeds; other < p->seeds + p->count; other++)
+            if (other->has_joined && node_table_find(&other->members, s->id) != NULL &&
+                (other->generation != s->generation ? other->generation > s->generation : s->is_standby && !other->is_standby))
+                s->has_joined = false;
+}
+
 void seed_poll_run(struct seed_poll *p, struct task *t)
 {
     const struct node_admin_options options = {.workers = t->workers, .timeout_ms = TIMEOUT_MS, .cancelled = &t->thread.stopping};
@@ -112,7 +125,7 @@ void seed_poll_run(struct seed_poll *p, struct task *t)
     rng_seed(&sample.rng, (uint64_t)clock_us(CLOCK_MONOTONIC));
     resolve(p, t, a->self.port, &sample);
     for (size_t i = 0; i < sample.count; i++) {
-        NET_CALL_ADD(&sample.calls[i], "INFO", "replication", "repair");
+        NET_CALL_ADD(&sample.calls[i], "INFO", "replication", "repair", "region", "standby");
         NET_CALL_ADD(&sample.calls[i], "CLUSTER", "SHARDS");
     }
     a->admin.call(a->admin.context, sample.calls, sample.count);
@@ -125,6 +138,7 @@ void seed_poll_run(struct seed_poll *p, struct task *t)
         }
         net_call_fini(&sample.calls[i]);
     }
+    distrust_stale_seeds(p);
     node_admin_close(a);
 }
 

@@ -16,6 +16,8 @@ struct seed {
     char id[NODE_TABLE_ID_SIZE];
     bool has_joined; /* its cluster has slots, and has not forgotten it */
     bool repairs;    /* a master is in charge of self-repair, which is not paused */
+    bool is_standby;
+    uint64_t generation; /* of its regions */
     struct node_table members;
 };
 

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/guard.h"
+#include "cluster/region/region.h"
 #include "server/cluster/cluster_service.h"
 #include "server/migration/move.h"
 #include "server/node/node.h"
@@ -144,6 +145,10 @@ static void start_again(struct search *s, struct cluster *core, const struct out
     struct cluster_reply reply;
     struct buf text = {0};
 
+    if (o->is_standby || member->is_standby || !region_generations_match(region_status(core).generation, member->generation)) {
+        task_report(s->task, "removed", "The cluster has forgotten this node. Self-repair acts only within the active region.");
+        return;
+    }
     if (!cluster_repairs(s))
         refusal = "self-repair is off or paused";
     else if (outlook_has_keys(core) && outlook_is_only_replica(core))

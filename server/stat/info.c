@@ -129,6 +129,7 @@ static const struct {
     {"events", "Events", BY_NAME, NULL},
     {"history", "History", BY_NAME, NULL},
     {"slots", "Slots", BY_NAME, NULL},
+    {"standby", "Standby", BY_NAME, NULL},
 };
 
 static bool is_wanted(size_t section, const struct slice *wanted, size_t count)

@@ -111,7 +111,7 @@ static enum err await_rollout(struct release *r)
 /* A pod that joined during the rollout got the users and settings of an outdated pod. The first pod is the last to restart. */
 static enum err align_settings(struct release *r)
 {
-    struct provision p = {.from = &r->pods[0], .is_group = r->options->mode == CENSUS_GROUP};
+    struct provision p = {.from = &r->pods[0], .archive_from = &r->pods[0], .is_group = r->options->mode == CENSUS_GROUP};
 
     for (p.to = &r->pods[1]; p.to < r->pods + r->wanted; p.to++)
         TRY(provision_settings(r->admin, &p));

@@ -29,6 +29,7 @@ static void mark(size_t node, char sign)
     n->up &= !n->failed && sign != '?';
     n->down_ms += sign == '#' ? REPLACE_AFTER_MS : 0;
     n->complete &= sign != '~';
+    n->is_standby |= sign == '*';
 }
 
 static void clear(void)
@@ -40,10 +41,11 @@ static void clear(void)
 /*
  * Each letter is the zone of one node, and each word is a master with its replicas. A master in upper case has slots. After a node,
  * "+" means that it joins, a digit names the node whose shard it joins, and "-" means that it leaves. "~" is in a full sync, "?" does not
- * answer, "!" has failed, and "#" has been gone for long. Node i has the address hi:1.
+ * answer, "!" has failed, and "#" has been gone for long. "*" is in the standby region. Node i has the address hi:1.
  */
 static void sketch(enum plan_job job, const char *text)
 {
+    const bool has_regions = strchr(text, '*') != NULL;
     size_t count = 0, master = 0, shards = 0, masters[INVENTORY_MEMBERS_MAX] = {0};
 
     clear();
@@ -71,6 +73,8 @@ static void sketch(enum plan_job job, const char *text)
             goal.wishes[count++].restarts = job == PLAN_JOB_RESTART;
         }
     }
+    for (size_t i = 0; i < count && has_regions; i++)
+        snprintf(cluster.nodes[i].region, sizeof cluster.nodes[i].region, "%s", cluster.nodes[i].is_standby ? "west" : "east");
     for (unsigned slot = 0; slot < SLOTS && shards > 0; slot++)
         cluster.owners[slot] = masters[slot * shards / SLOTS];
 }
@@ -168,6 +172,25 @@ static const struct {
     {PLAN_JOB_RESTART, "Ab Ba", "restart 1, restart 3, failover 1, restart 0, failover 3, restart 2, done"},
     {PLAN_JOB_RESTART, "Ab Bc! Ca", "wait: Node h3:1 is down."},
     {PLAN_JOB_RESTART, "A B C", "refused: Master h0:1 has no replica"},
+    {PLAN_JOB_CREATE, "a+ b+ c+ b+ c+ a+ x*+ y*+ z*+",
+     "replicate 3>0, replicate 4>1, replicate 5>2, assign, replicate 6>0, replicate 7>1, replicate 8>2, done"},
+    {PLAN_JOB_CHANGE, "Ab Ba x*+ y*+ x*+ y*+", "replicate 4>0, replicate 5>2, replicate 6>2, replicate 7>0, done"},
+    {PLAN_JOB_CHANGE, "Ax* By* Cz* d+", "refused: The standby region has no node for the new shard"},
+    {PLAN_JOB_CHANGE, "Ax* By* Cz* d+ x*+", "move, replicate 7>6, done"},
+    {PLAN_JOB_CHANGE, "Ax* By* Cz* D-x*-", "move, remove 7, remove 6, done"},
+    {PLAN_JOB_CHANGE, "Ax* By* Cz* D-x*", "move, replicate 7>0, remove 6, done"},
+    {PLAN_JOB_CHANGE, "Ab-x* Bay*", "refused: Without h1:1, its shard would have only 1 of 2 copies."},
+    {PLAN_JOB_CHANGE, "A-bx*! Bay*? a+0", "replicate 6>0, failover 6, remove 0, done"},
+    {PLAN_JOB_CHANGE, "Ax*- By*", "refused: Without h1:1, the shard of h0:1 would have no standby copy."},
+    {PLAN_JOB_CHANGE, "Ax*-z*~ By*", "wait: Node h2:1 has no complete standby copy yet."},
+    {PLAN_JOB_CHANGE, "Ax*- By*!-", "remove 1, remove 3, done"},
+    {PLAN_JOB_CHANGE, "A!x*- By*- Cz*-", "refused: Master h0:1 is down"},
+    {PLAN_JOB_CHANGE, "Ax* By*- z*+3", "replicate 4>2, remove 3, done"},
+    {PLAN_JOB_CHANGE, "Ax* By*- c+3", "refused: Node h4:1 cannot replace a node of another region."},
+    {PLAN_JOB_REPAIR, "Ab#x*# Bay*# b", "replicate 6>0, remove 1, done"},
+    {PLAN_JOB_REPAIR, "Ab#x* Bay* z*", "wait: The shard of h0:1 has 1 of 2 copies"},
+    {PLAN_JOB_RESTART, "Abx*", "restart 2, restart 1, failover 1, restart 0, done"},
+    {PLAN_JOB_RESTART, "Ax*", "refused: Master h0:1 has no replica"},
 };
 
 START_TEST(plan__takes_the_expected_steps)

@@ -1,0 +1,82 @@
+/*
+ * census_regions.c - the regions of a census. Each node names its own, but the seed says which of them is active.
+ */
+#include "base/num.h"
+#include "cluster/admin/census_priv.h"
+#include "cluster/admin/info_text.h"
+
+void census_find_regions(struct census *c)
+{
+    const struct slice seed = census_info(&c->nodes[c->seed]), active = info_text_field(seed, "region_active");
+
+    info_text_copy(c->active_region, sizeof c->active_region, active.size > 0 ? active : info_text_field(seed, "region_name"));
+    for (struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
+        struct node_row *row = &n->row;
+        const struct slice own = info_text_field(census_info(n), "region_name");
+
+        if (own.size > 0)
+            info_text_copy(row->region, sizeof row->region, own);
+        else if (!n->answered && n->is_member && !row->is_standby)
+            memcpy(row->region, c->active_region, sizeof row->region);
+        row->is_standby |=
+            row->slot_count == 0 && row->region[0] != '\0' && c->active_region[0] != '\0' && strcmp(row->region, c->active_region) != 0;
+        if (row->is_standby && n->is_member && c->standby_region[0] == '\0')
+            memcpy(c->standby_region, row->region, sizeof row->region);
+    }
+}
+
+bool census_node_is_rival(const struct census_node *n)
+{
+    return n->is_member && n->row.is_standby && info_text_is(census_info(n), "region_role", "active");
+}
+
+bool census_node_is_standby_of(const struct census_node *n, const struct census_node *master)
+{
+    return n->row.is_standby && n->row.master[0] != '\0' && strcmp(n->row.master, master->row.id) == 0;
+}
+
+static double lag_of(const struct census_node *n)
+{
+    const struct slice text = info_text_field(census_info(n), "region_lag_seconds");
+    double seconds;
+
+    return text.size > 0 && num_parse_double(text, &seconds) && seconds >= 0 && seconds <= UINT32_MAX ? seconds : -1;
+}
+
+/* The master's figure comes first, because it depends on only one clock. */
+double census_standby_lag(const struct census *c, const struct census_node *master)
+{
+    double best = lag_of(master);
+
+    if (best >= 0)
+        return best;
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        if (census_node_is_standby_of(n, master) && lag_of(n) >= 0 && (best < 0 || lag_of(n) < best))
+            best = lag_of(n);
+    return best;
+}
+
+enum err census_require_current(const struct census *c)
+{
+    const struct census_node *seed = &c->nodes[c->seed];
+    const uint64_t generation = info_text_number(census_info(seed), "region_generation");
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        if (census_node_is_rival(n) && info_text_number(census_info(n), "region_generation") > generation)
+            return err_set(ERR_INVALID, "%s does not know yet that the region %s is active: name a node of that region, such as %s",
+                           NET_ENDPOINT_TEXT(&seed->endpoint), n->row.region, NET_ENDPOINT_TEXT(&n->endpoint));
+    return OK;
+}
+
+bool census_node_is_in(const struct census_node *n, const char *region)
+{
+    return region == NULL || (region[0] != '\0' && strcmp(n->row.region, region) == 0);
+}
+
+enum err census_require_region(const struct census *c, const char *region)
+{
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        if (n->is_member && census_node_is_in(n, region))
+            return OK;
+    return region == NULL ? OK : err_set(ERR_INVALID, "no member is in the region \"%s\"", region);
+}
