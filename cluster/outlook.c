@@ -195,8 +195,8 @@ void outlook_print_standby(const struct cluster *c, struct buf *out)
         const char *state = node_is(n, NODE_NOADDR) ? "replaced" : node_is(n, NODE_PFAIL | NODE_FAIL) ? "unreachable" : "reachable";
 
         if (node_is_standby(n) && !node_is(n, NODE_HANDSHAKE))
-            buf_append_format(out, "standby_node%u:id=%s,ip=%s,port=%u,tls_port=%u,bus_port=%u,master=%s,state=%s,region=%s,hostname=%s\r\n",
-                              count++, n->id, n->ip, n->port, n->tls_port, n->bus_port, n->master != NULL ? n->master->id : "", state,
+            buf_append_format(out, "standby_node%u:id=%s,ip=%s,port=%u,tls_port=%u,bus_port=%u,master=%s,nofailover=%d,state=%s,region=%s,hostname=%s\r\n",
+                              count++, n->id, n->ip, n->port, n->tls_port, n->bus_port, n->master != NULL ? n->master->id : "", node_is(n, NODE_NOFAILOVER), state,
                               n->region, n->hostname);
     }
 }

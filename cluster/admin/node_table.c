@@ -228,6 +228,7 @@ static enum err read_standby_node(struct node_table *t, struct slice line, bool 
     row.bus_port = port_of(info_text_item(line, "bus_port"));
     info_text_copy(row.region, sizeof row.region, info_text_item(line, "region"));
     row.is_master = !node_table_read_id(info_text_item(line, "master"), row.master);
+    row.never_fails_over = info_text_lists(line, "nofailover=1");
     row.has_lost_address = info_text_lists(line, "state=replaced");
     row.is_failed = !info_text_lists(line, "state=reachable");
     known = node_table_find(t, row.id);

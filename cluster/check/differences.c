@@ -203,6 +203,7 @@ static bool is_compared(struct slice name)
 void check_settings(struct inspection *in)
 {
     struct comparison c = {.noun = "setting", .advice = {FINDING_WARNING, "Give all nodes the same value with `cairn-cluster config`."}};
+    struct comparison standby = c; /* of the directives in which the regions may differ */
 
     for (const struct inspected *n = in->nodes; n < in->end; n++) {
         const struct answer *pairs = inspection_reply(in, n, ASK_SETTINGS);
@@ -212,10 +213,11 @@ void check_settings(struct inspection *in)
             const bool is_secret = directive_is_secret(name) || slice_is(name, "archive-repository"); /* a URL may have a password */
 
             if (is_compared(name))
-                add(&c, (struct item){n, name, hash_sum(value), is_secret ? (struct slice){0} : value});
+                add(n->seen->row.is_standby && directive_is_regional(name) ? &standby : &c, (struct item){n, name, hash_sum(value), is_secret ? (struct slice){0} : value});
         }
     }
     finish(in, &c);
+    finish(in, &standby);
     if (in->result->status >= FINDING_WARNING)
         return;
     for (const struct inspected *n = in->nodes; n < in->end; n++) /* a group also compares the settings of its witnesses */

@@ -34,6 +34,8 @@ static const struct check {
     {"zones", has_peers, .each_shard = check_zones, .once = check_missing_zones},
     {"witnesses", inspection_has_witnesses, .each_shard = check_witnesses},
     {"failover", has_peers, .each_shard = check_failover},
+    {"standby", inspection_has_standby, .each_shard = check_standby_copy, .once = check_standby_nodes},
+    {"promotion", inspection_has_standby, .each_shard = check_promoted_shard, .once = check_standby_majority},
     {"self-repair", inspection_has_self_repair, .each_node = check_self_repair},
     {"versions", has_peers, .once = check_versions},
     {"users", has_peers, .once = check_users},
@@ -48,7 +50,7 @@ _Static_assert(sizeof checks / sizeof *checks == FINDINGS_CHECKS, "each check ha
 
 /* ---- Options ---- */
 
-const char *const findings_option_names[] = {"accept", "copies", "backup-age", "certificate-days", "disk-free", NULL};
+const char *const findings_option_names[] = {"accept", "copies", "backup-age", "certificate-days", "disk-free", "standby-lag", NULL};
 
 static enum err accept_check(struct findings_options *o, struct slice name)
 {
@@ -79,6 +81,7 @@ enum err findings_option_set(struct findings_options *o, const char *name, struc
         {"backup-age", "a number of hours", 1, 24 * DAYS_MAX, &o->backup_hours},
         {"certificate-days", "a number of days", 0, DAYS_MAX, &o->certificate_days},
         {"disk-free", "a percentage", 0, 100, &o->disk_free_percent},
+        {"standby-lag", "a number of seconds", 1, DAY_S, &o->standby_lag_s},
     };
     uint64_t number;
 

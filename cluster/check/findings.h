@@ -6,19 +6,19 @@
 
 #include "cluster/admin/census.h"
 
-enum { FINDINGS_CHECKS = 16, FINDINGS_PER_CHECK_MAX = 100, FINDING_TEXT_SIZE = 768 };
+enum { FINDINGS_CHECKS = 18, FINDINGS_PER_CHECK_MAX = 100, FINDING_TEXT_SIZE = 768 };
 
 /* In rising order of urgency. A finding has one of the last three. */
 enum finding_status { FINDING_NOT_APPLICABLE, FINDING_OK, FINDING_UNKNOWN, FINDING_WARNING, FINDING_CRITICAL };
 
 struct findings_options {
     uint64_t copies; /* of each shard, including the master; 0 derives the number from the cluster */
-    uint64_t backup_hours, certificate_days, disk_free_percent;
+    uint64_t backup_hours, certificate_days, disk_free_percent, standby_lag_s;
     bool accepted[FINDINGS_CHECKS];
     bool is_anonymous; /* nobody has signed in, so only the census is used */
 };
 
-#define FINDINGS_DEFAULTS ((struct findings_options){.backup_hours = 48, .certificate_days = 14, .disk_free_percent = 10})
+#define FINDINGS_DEFAULTS ((struct findings_options){.backup_hours = 48, .certificate_days = 14, .disk_free_percent = 10, .standby_lag_s = 60})
 
 /* The names that findings_option_set takes, up to a NULL. */
 extern const char *const findings_option_names[];

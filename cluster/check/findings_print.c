@@ -44,10 +44,8 @@ static void print_in_order(const struct findings *f, struct buf *out, finding_pr
             print_some(&p, accepted, status, print);
 }
 
-static const char *name_of(const struct printer *p, size_t node, char text[NET_ENDPOINT_TEXT_SIZE])
+static const char *name_of(const struct census_node *n, char text[NET_ENDPOINT_TEXT_SIZE])
 {
-    const struct census_node *n = &p->all->census->nodes[node];
-
     return n->endpoint.port != 0 ? net_endpoint_print(&n->endpoint, text) : n->row.id;
 }
 
@@ -59,7 +57,7 @@ static void print_finding(const struct printer *p, const struct check_result *r,
 
     buf_append_format(p->out, "%s %s: %s", r->is_accepted ? "ACCEPTED" : statuses[f->status].text, r->name, f->problem);
     for (size_t i = 0; i < f->node_count && i < NODES_SHOWN_MAX; i++)
-        buf_append_format(p->out, "%s%s", i > 0 ? ", " : "\n  Nodes:  ", name_of(p, f->nodes[i], text));
+        buf_append_format(p->out, "%s%s", i > 0 ? ", " : "\n  Nodes:  ", name_of(&p->all->census->nodes[f->nodes[i]], text));
     if (f->node_count > NODES_SHOWN_MAX)
         buf_append_format(p->out, " and %zu more", f->node_count - NODES_SHOWN_MAX);
     buf_append_format(p->out, "\n  Remedy: %s\n\n", f->remedy);
@@ -76,6 +74,31 @@ static void print_checks(const struct findings *f, enum finding_status status, c
         buf_append_byte(out, '\n');
 }
 
+void findings_print_standby(const struct census *c, struct buf *out)
+{
+    char text[NET_ENDPOINT_TEXT_SIZE];
+
+    if (c->standby_region[0] == '\0')
+        return;
+    buf_append_format(out, "The region %s is active, and %s is the standby.\n", c->active_region, c->standby_region);
+    for (const struct census_node *m = c->nodes; m < c->nodes + c->count; m++) {
+        size_t copies = 0;
+
+        if (m->row.slot_count == 0)
+            continue;
+        buf_append_format(out, "  %s  ", name_of(m, text));
+        if (census_standby_lag(c, m) >= 0)
+            buf_append_format(out, "lag %.1f s", census_standby_lag(c, m));
+        else
+            buf_append_str(out, "lag unknown");
+        for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+            if (census_node_is_standby_of(n, m))
+                buf_append_format(out, "%s%s%s", copies++ > 0 ? ", " : "  standby ", name_of(n, text), n->answered ? "" : " (no answer)");
+        buf_append_str(out, copies > 0 ? "\n" : "  no standby copy\n");
+    }
+    buf_append_byte(out, '\n');
+}
+
 void findings_print(const struct findings *f, struct buf *out)
 {
     const size_t count = findings_count(f, false), accepted = findings_count(f, true);
@@ -84,6 +107,7 @@ void findings_print(const struct findings *f, struct buf *out)
     for (size_t i = 0; i < FINDINGS_CHECKS; i++)
         if (f->checks[i].is_truncated)
             buf_append_format(out, "The check %s has more findings than these %d.\n", f->checks[i].name, FINDINGS_PER_CHECK_MAX);
+    findings_print_standby(f->census, out);
     print_checks(f, FINDING_OK, "Passed:", out);
     print_checks(f, FINDING_UNKNOWN, "Not checked on every node:", out);
     print_checks(f, FINDING_NOT_APPLICABLE, "Not in use:", out);
@@ -107,13 +131,36 @@ static void print_finding_json(const struct printer *p, const struct check_resul
                       r->name, statuses[f->status].json, r->is_accepted ? "true" : "false");
     for (size_t i = 0; i < f->node_count; i++) {
         buf_append_str(p->out, i > 0 ? ", " : "");
-        text_json(p->out, slice_str(name_of(p, f->nodes[i], text)));
+        text_json(p->out, slice_str(name_of(&p->all->census->nodes[f->nodes[i]], text)));
     }
     buf_append_str(p->out, "], \"problem\": ");
     text_json(p->out, slice_str(f->problem));
     buf_append_str(p->out, ", \"remedy\": ");
     text_json(p->out, slice_str(f->remedy));
     buf_append_byte(p->out, '}');
+}
+
+static void print_standby_json(const struct census *c, struct buf *out)
+{
+    char text[NET_ENDPOINT_TEXT_SIZE];
+    size_t shards = 0;
+
+    buf_append_str(out, ", \"regions\": {\"active\": ");
+    text_json(out, slice_str(c->active_region));
+    buf_append_str(out, ", \"standby\": ");
+    text_json(out, slice_str(c->standby_region));
+    buf_append_str(out, ", \"lag_seconds\": {");
+    for (const struct census_node *m = c->nodes; m < c->nodes + c->count; m++) {
+        if (m->row.slot_count == 0)
+            continue;
+        buf_append_str(out, shards++ > 0 ? ", " : "");
+        text_json(out, slice_str(name_of(m, text)));
+        if (census_standby_lag(c, m) >= 0)
+            buf_append_format(out, ": %.3f", census_standby_lag(c, m));
+        else
+            buf_append_str(out, ": null");
+    }
+    buf_append_str(out, "}}");
 }
 
 void findings_print_json(const struct findings *f, struct buf *out)
@@ -127,7 +174,10 @@ void findings_print_json(const struct findings *f, struct buf *out)
     }
     buf_append_format(out, "}, \"truncated\": %s, \"findings\": [", is_truncated ? "true" : "false");
     print_in_order(f, out, print_finding_json);
-    buf_append_str(out, "]}\n");
+    buf_append_byte(out, ']');
+    if (f->census->standby_region[0] != '\0')
+        print_standby_json(f->census, out);
+    buf_append_str(out, "}\n");
 }
 
 void findings_print_json_failure(const char *reason, struct buf *out)

@@ -12,4 +12,7 @@ void findings_print_json(const struct findings *f, struct buf *out);
 /* Appends the JSON for a run that could not check anything. */
 void findings_print_json_failure(const char *reason, struct buf *out);
 
+/* The roles of the regions, and the lag and the standby nodes of each shard. It prints nothing without a standby. */
+void findings_print_standby(const struct census *c, struct buf *out);
+
 #endif

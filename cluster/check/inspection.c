@@ -48,6 +48,11 @@ bool inspection_has_witnesses(const struct inspection *in)
     return false;
 }
 
+bool inspection_has_standby(const struct inspection *in)
+{
+    return in->standby_count > 0;
+}
+
 bool inspection_has_tls(const struct inspection *in)
 {
     for (const struct inspected *n = in->nodes; n < in->end; n++)
@@ -65,13 +70,15 @@ bool inspection_has_archive(const struct inspection *in)
 }
 
 /* A replica that may not fail over never joins the in-sync set, but is a copy all the same. */
-static bool is_complete(const struct inspected *n)
+bool inspected_is_complete(const struct inspected *n)
 {
     if (!n->seen->answered || info_text_is(n->info, "loading", "1") || info_text_is(n->info, "damaged", "1") ||
         info_text_is(n->info, "data_loss_detected", "1"))
         return false;
     if (n->master == n)
         return true;
+    if (n->seen->row.is_standby) /* it could be promoted even without a link */
+        return info_text_number(n->info, "region_data_time_ms") > 0;
     if (inspected_is_synchronous(n) && !n->seen->row.never_fails_over && !info_text_is(n->info, "sync_is_member", "1"))
         return false;
     return info_text_is(n->info, "master_link_status", "up");
@@ -79,14 +86,14 @@ static bool is_complete(const struct inspected *n)
 
 static void find_shard(struct inspection *in, struct inspected *n)
 {
-    for (struct inspected *m = in->nodes; m < in->end && n->master == NULL; m++) {
+    for (struct inspected *m = in->nodes; m < in->end && n->master == NULL && !n->seen->row.is_standby; m++) {
         if (m->seen->row.slot_count == 0 && in->census->kind != CENSUS_SINGLE)
             continue;
         if (m != n && (n->seen->row.master[0] == '\0' || strcmp(n->seen->row.master, m->seen->row.id) != 0))
             continue;
         n->master = m;
         m->copies++;
-        m->complete += is_complete(n);
+        m->complete += inspected_is_complete(n);
     }
 }
 
@@ -155,6 +162,7 @@ enum err inspection_init(struct inspection *in, const struct admin *a, const str
         *in->end++ = (struct inspected){.seen = &census->nodes[i], .info = census_info(&census->nodes[i])};
     for (struct inspected *n = in->nodes; n < in->end; n++) {
         find_shard(in, n);
+        in->standby_count += n->seen->row.is_standby;
         in->has_silent_nodes |= !n->seen->answered;
         raise_to(&in->saved_s, info_text_number(n->info, "backup_saved_time"));
         raise_to(&in->verified_s, info_text_number(n->info, "backup_verified_time"));

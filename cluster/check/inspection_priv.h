@@ -15,7 +15,7 @@ enum question { ASK_SETTINGS, ASK_USERS, ASK_FUNCTIONS, ASK_NODES, QUESTIONS };
 struct inspected {
     const struct census_node *seen;
     struct slice info;
-    const struct inspected *master; /* of its shard, and NULL for a spare or a witness; a single server is its own */
+    const struct inspected *master; /* of its shard, and NULL for a spare, a witness or a standby node; a single server is its own */
     unsigned copies, complete;      /* of a master: the nodes of its shard, and those of them that are known to have all its data */
     const struct net_call *call;    /* NULL if it has not been asked */
     size_t replies[QUESTIONS];      /* the index of each reply in the call */
@@ -27,6 +27,7 @@ struct inspection {
     struct inspected *nodes, *end; /* in the order of the census */
     struct net_call *calls;
     bool uses_tls, has_silent_nodes;
+    size_t standby_count;
     unsigned wanted_copies;
     uint64_t saved_s, verified_s; /* the newest backups that any node knows of, as Unix times */
     struct check_result *result;  /* of the check that is running */
@@ -54,8 +55,10 @@ const struct answer *inspection_reply(struct inspection *in, const struct inspec
 
 bool inspection_has_witnesses(const struct inspection *in);
 bool inspection_has_self_repair(const struct inspection *in);
+bool inspection_has_standby(const struct inspection *in);
 bool inspection_has_tls(const struct inspection *in);
 bool inspection_has_archive(const struct inspection *in);
+bool inspected_is_complete(const struct inspected *n);
 bool inspected_is_synchronous(const struct inspected *n);
 
 /* These texts live until the end of the enclosing block. */
@@ -73,8 +76,14 @@ void check_silent_nodes(struct inspection *in);
 check_of_node check_membership, check_health, check_disk, check_certificates;
 
 /* shard_checks.c */
+bool inspected_share_zone(const struct inspected *a, const struct inspected *b);
 void check_missing_zones(struct inspection *in);
-check_of_node check_slots, check_slot_owner, check_replication, check_copies, check_zones, check_witnesses, check_failover;
+check_of_node check_slots, check_slot_owner, check_replica, check_replication, check_copies, check_zones, check_witnesses, check_failover;
+
+/* standby_checks.c */
+void check_standby_nodes(struct inspection *in);
+void check_standby_majority(struct inspection *in);
+check_of_node check_standby_copy, check_promoted_shard;
 
 /* differences.c */
 void check_versions(struct inspection *in);

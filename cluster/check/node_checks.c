@@ -24,7 +24,7 @@ void check_silent_nodes(struct inspection *in)
     static const struct advice refused = {FINDING_UNKNOWN, "Use a user who has the same password on all nodes, and may run `INFO`."};
 
     for (const struct inspected *n = in->nodes; n < in->end; n++) {
-        if (n->seen->answered)
+        if (n->seen->answered || (n->seen->row.is_standby && !refuses_user(n->seen)))
             continue;
         if (n->seen->row.is_failed)
             inspection_report(in, n, dead, "The node is down: %s", n->seen->problem);
@@ -54,8 +54,9 @@ void check_membership(struct inspection *in, const struct inspected *n)
                                              "bus ports. `CLUSTER FORGET` removes a node that no longer exists."};
     const char *seed = NET_ENDPOINT_TEXT(&in->census->nodes[in->census->seed].endpoint);
     const uint64_t known = info_text_number(n->info, "cluster_known_nodes");
+    const size_t members = in->census->count - (n->seen->row.is_standby ? 0 : in->standby_count);
 
-    if (info_text_is(n->info, "loading", "1"))
+    if (info_text_is(n->info, "loading", "1") || (n->seen->row.is_standby && n->seen->row.is_failed))
         return;
     if (in->census->kind == CENSUS_GROUP)
         check_group_member(in, n);
@@ -63,9 +64,8 @@ void check_membership(struct inspection *in, const struct inspected *n)
         return;
     if (n->seen->row.is_failed || n->seen->row.is_suspected)
         inspection_report(in, n, cut_off, "The node is running, but %s does not reach it.", seed);
-    else if (known != 0 && known != in->census->count)
-        inspection_report(in, n, other_view, "The node counts %" PRIu64 " nodes, but %s lists %zu members.", known, seed,
-                          in->census->count);
+    else if (known != 0 && known != members)
+        inspection_report(in, n, other_view, "The node counts %" PRIu64 " nodes, but %s lists %zu members.", known, seed, members);
     else if (n->seen->row.is_master != info_text_is(n->info, "role", "master"))
         inspection_report(in, n, other_view, "The node and %s disagree about its role.", seed);
 }

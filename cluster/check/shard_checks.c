@@ -80,7 +80,7 @@ static struct followers followers_of(const struct inspected *n)
     return f;
 }
 
-static void check_replica(struct inspection *in, const struct inspected *n)
+void check_replica(struct inspection *in, const struct inspected *n)
 {
     static const struct advice syncing = {FINDING_WARNING, "Wait. `INFO replication` on the replica shows the progress."};
     static const struct advice unlinked = {FINDING_WARNING,
@@ -100,6 +100,8 @@ void check_replication(struct inspection *in, const struct inspected *n)
     static const struct advice changing = {FINDING_WARNING, "If this lasts, start, upgrade or remove the nodes that do not answer."};
     static const struct advice lagging = {FINDING_WARNING, "Slow down bulk loads, or see \"Replication lag\" in docs/replication.md."};
 
+    if (n->seen->row.is_standby)
+        return;
     if (info_text_is(n->info, "role", "slave"))
         check_replica(in, n);
     else if (n->master != n)
@@ -149,6 +151,14 @@ static bool has_zone(const struct inspected *n)
     return locate(n, zone).zone[0] != '\0';
 }
 
+bool inspected_share_zone(const struct inspected *a, const struct inspected *b)
+{
+    char zone[NET_HOST_SIZE], other_zone[NET_HOST_SIZE];
+    const struct topology_node place = locate(a, zone), other = locate(b, other_zone);
+
+    return topology_same_domain(&place, &other, TOPOLOGY_ZONE);
+}
+
 void check_missing_zones(struct inspection *in)
 {
     static const struct advice missing = {FINDING_WARNING, "Set availability-zone on the node, and save it with `CONFIG REWRITE`."};
@@ -164,20 +174,15 @@ void check_missing_zones(struct inspection *in)
 void check_zones(struct inspection *in, const struct inspected *n)
 {
     static const struct advice together = {FINDING_WARNING, "Move a copy to another zone or machine with `cairn-cluster replace`."};
-    char zone[NET_HOST_SIZE], other_zone[NET_HOST_SIZE];
+    char zone[NET_HOST_SIZE];
     const struct topology_node place = locate(n, zone);
     struct buf domain = {0};
 
     if (n->copies < 2)
         return;
-    for (const struct inspected *copy = in->nodes; copy < in->end; copy++) {
-        if (copy->master == n) {
-            const struct topology_node other = locate(copy, other_zone);
-
-            if (!topology_same_domain(&place, &other, TOPOLOGY_ZONE))
-                return;
-        }
-    }
+    for (const struct inspected *copy = in->nodes; copy < in->end; copy++)
+        if (copy->master == n && !inspected_share_zone(n, copy))
+            return;
     topology_print_domain(&place, TOPOLOGY_ZONE, &domain);
     inspection_report(in, n, together, "All copies of the %s depend on %.*s.", shard_noun(in), (int)domain.size, (const char *)domain.data);
     buf_free(&domain);

@@ -113,7 +113,8 @@ def _() -> None:
             must(node, "CONFIG", "SET", "availability-zone", zone)
         Repository().backup(first)
         check.clean()
-        equal(tool(*check.words).splitlines()[1:], ["Not in use: witnesses, self-repair, certificates, archive", "6 nodes, no findings."])
+        equal(tool(*check.words).splitlines()[1:],
+              ["Not in use: witnesses, standby, promotion, self-repair, certificates, archive", "6 nodes, no findings."])
         check.finds("copies", "but should have 3", "--copies", 3)
         report_backup(second, hours_ago=50)
         check.finds("backup", "Other shards have a recent backup", at=second)

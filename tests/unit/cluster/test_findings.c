@@ -31,26 +31,31 @@ struct scene {
     const char *expected;
 };
 
+static void expect_in(const struct census *census, const char *expected, size_t users)
+{
+    struct findings *findings;
+    struct buf text = {0};
+
+    ck_assert_int_eq(findings_collect(&(struct admin){.call = reply, .context = &users}, census, &FINDINGS_DEFAULTS, &findings), OK);
+    findings_print(findings, &text);
+    buf_append_byte(&text, 0);
+    ck_assert_msg(slice_contains(buf_slice(&text), expected), "no \"%s\" in: %.2000s", expected, (const char *)text.data);
+    findings_free(findings);
+    buf_free(&text);
+    for (size_t i = 0; i < census->count; i++)
+        buf_free(&census->nodes[i].info);
+}
+
 static void expect(struct scene scene, size_t users)
 {
     struct census_node nodes[] = {
         {.endpoint = {"10.0.0.1", 6379}, .answered = true, .row = {.id = "a", .is_master = true, .slot_count = SLOTS}},
         {.endpoint = {"10.0.0.2", 6379}, .answered = true, .row = {.id = "b", .master = "a"}},
     };
-    const struct census census = {.kind = CENSUS_CLUSTER, .nodes = nodes, .count = 2};
-    struct findings *findings;
-    struct buf text = {0};
 
     buf_append_format(&nodes[0].info, "%s\r\nrole:master\r\n" HEALTHY, scene.master);
     buf_append_format(&nodes[1].info, "%s\r\nrole:slave\r\nmaster_link_status:up\r\n" HEALTHY, scene.replica);
-    ck_assert_int_eq(findings_collect(&(struct admin){.call = reply, .context = &users}, &census, &FINDINGS_DEFAULTS, &findings), OK);
-    findings_print(findings, &text);
-    buf_append_byte(&text, 0);
-    ck_assert_msg(slice_contains(buf_slice(&text), scene.expected), "no \"%s\" in: %.2000s", scene.expected, (const char *)text.data);
-    findings_free(findings);
-    buf_free(&text);
-    buf_free(&nodes[0].info);
-    buf_free(&nodes[1].info);
+    expect_in(&(struct census){.kind = CENSUS_CLUSTER, .nodes = nodes, .count = 2}, scene.expected, users);
 }
 
 static const struct scene scenes[] = {
@@ -87,6 +92,55 @@ START_TEST(findings__follow_from_what_the_nodes_report)
 }
 END_TEST
 
+/* Here `replica` describes the standby nodes. Each letter is one of them: the zone of a copy, "-" for a spare, or "!" for a dead copy. */
+static const struct {
+    const char *standby;
+    struct scene scene;
+} standby_scenes[] = {
+    {"xy", {"", "", "4 nodes, no findings."}},
+    {"xy", {"region_lag_seconds:0.2", "", "  10.0.0.1:6379  lag 0.2 s  standby 10.0.0.3:6379, 10.0.0.4:6379\n"}},
+    {"xy", {"region_lag_seconds:-1", "region_lag_seconds:61", "WARNING standby: The shard's standby is more than 60 s behind."}},
+    {"-", {"", "", "The shard has no standby copy, so"}},
+    {"xy", {"", "region_data_time_ms:0", "no standby copy that is known to be complete"}},
+    {"xy", {"", "master_link_status:down", "WARNING standby: The replica has no link"}},
+    {"x!", {"", "", "a majority of the 2 standby nodes"}},
+    {"x", {"", "", "WARNING promotion: After a promotion the shard would have no replica"}},
+    {"xx", {"", "", "would be in one zone"}},
+    {"x", {"sync_state:on", "sync_min_copies:2", "would not serve"}},
+    {"xy", {"sync_state:on", "", "too few witnesses to fail over"}},
+    {"xy-", {"sync_state:on", "sync_min_copies:2", "the loss of one copy"}},
+    {"xy", {"region_generation:1", "region_role:active\r\nregion_generation:2", "Both regions are active. The region east is the older"}},
+    {"xy", {"region_generation:3", "region_role:active\r\nregion_generation:2", "Both regions are active. The region west is the older"}},
+};
+
+START_TEST(findings__tell_whether_a_standby_region_could_take_over)
+{
+    const char *standby = standby_scenes[_i].standby;
+    const struct scene scene = standby_scenes[_i].scene;
+    struct census_node nodes[5] = {
+        {.row = {.id = "a", .zone = "a", .region = "east", .is_master = true, .slot_count = SLOTS}},
+        {.row = {.id = "b", .zone = "b", .region = "east", .master = "a"}},
+    };
+    const struct census census = {
+        .kind = CENSUS_CLUSTER, .nodes = nodes, .count = 2 + strlen(standby), .active_region = "east", .standby_region = "west"};
+
+    buf_append_format(&nodes[0].info, "%s\r\nrole:master\r\n", scene.master);
+    for (size_t i = 2; i < census.count; i++) {
+        nodes[i].row = (struct node_row){.id = {(char)('a' + i)}, .zone = {standby[i - 2]}, .region = "west", .is_standby = true};
+        nodes[i].row.master[0] = standby[i - 2] != '-' ? 'a' : '\0';
+        buf_append_format(&nodes[i].info, "%s\r\nregion_data_time_ms:1\r\ncluster_known_nodes:%zu\r\n", scene.replica, census.count);
+    }
+    for (size_t i = 0; i < census.count; i++) {
+        snprintf(nodes[i].endpoint.host, sizeof nodes[i].endpoint.host, "10.0.0.%zu", i + 1);
+        nodes[i].endpoint.port = 6379;
+        nodes[i].is_member = true;
+        nodes[i].answered = nodes[i].row.zone[0] != '!';
+        buf_append_str(&nodes[i].info, "role:slave\r\nmaster_link_status:up\r\n" HEALTHY);
+    }
+    expect_in(&census, scene.expected, 0);
+}
+END_TEST
+
 START_TEST(findings__of_one_check_are_limited_and_say_so)
 {
     expect((struct scene){"", "", "The check users has more findings than these 100."}, FINDINGS_PER_CHECK_MAX + 1);
@@ -98,6 +152,7 @@ int main(void)
     TCase *t = tcase_create("findings");
 
     tcase_add_loop_test(t, findings__follow_from_what_the_nodes_report, 0, sizeof scenes / sizeof *scenes);
+    tcase_add_loop_test(t, findings__tell_whether_a_standby_region_could_take_over, 0, sizeof standby_scenes / sizeof *standby_scenes);
     tcase_add_test(t, findings__of_one_check_are_limited_and_say_so);
     return suite_run("findings", t);
 }

@@ -1,0 +1,126 @@
+/*
+ * standby_checks.c - whether the standby region has every shard, and whether it would serve and fail over after a promotion.
+ */
+#include "cluster/check/inspection_priv.h"
+
+#include <inttypes.h>
+
+/* The standby nodes of one shard. */
+struct copies {
+    unsigned all, complete, electable;
+    uint64_t needed; /* their own sync-min-copies */
+    bool are_spread;
+};
+
+static struct copies copies_of(const struct inspection *in, const struct inspected *master)
+{
+    const struct inspected *first = NULL;
+    struct copies c = {0};
+
+    for (const struct inspected *n = in->nodes; n < in->end; n++) {
+        if (!census_node_is_standby_of(n->seen, master->seen))
+            continue;
+        c.all++;
+        if (!inspected_is_complete(n))
+            continue;
+        first = first != NULL ? first : n;
+        c.complete++;
+        c.electable += !n->seen->row.never_fails_over;
+        c.are_spread |= !inspected_share_zone(first, n);
+        if (info_text_number(n->info, "sync_min_copies") > c.needed)
+            c.needed = info_text_number(n->info, "sync_min_copies");
+    }
+    return c;
+}
+
+/* ---- Now ---- */
+
+static void report_rival(struct inspection *in, const struct inspected *n)
+{
+    static const struct advice both = {FINDING_CRITICAL,
+                                       "Stop the nodes of the older region, or repair the link between the regions. See docs/regions.md."};
+    const struct slice seed = in->nodes[in->census->seed].info;
+    const bool is_newer = info_text_number(n->info, "region_generation") > info_text_number(seed, "region_generation");
+
+    inspection_report(in, n, both, "Both regions are active. The region %s is the older one, and will lose the writes that it accepts.",
+                      is_newer ? in->census->active_region : n->seen->row.region);
+}
+
+void check_standby_nodes(struct inspection *in)
+{
+    static const struct advice silent = {
+        FINDING_WARNING, "Start the node, or repair the link. If it is gone for good, run `cairn-cluster replace` or `remove`."};
+    static const struct advice cut = {FINDING_WARNING, "Repair the network between the bus ports of the regions."};
+    static const struct advice unnamed = {FINDING_WARNING, "Set the directive region on the node to the name of one of the two regions."};
+    const struct census *c = in->census;
+
+    for (const struct inspected *n = in->nodes; n < in->end; n++) {
+        const struct node_row *row = &n->seen->row;
+
+        if (n->seen->answered && !census_node_is_in(n->seen, c->active_region) && !census_node_is_in(n->seen, c->standby_region))
+            inspection_report(in, n, unnamed, "The node is neither in the region %s nor in %s.", c->active_region, c->standby_region);
+        if (!row->is_standby)
+            continue;
+        if (!n->seen->answered)
+            inspection_report(in, n, silent, "The standby node does not answer: %s", n->seen->problem);
+        else if (census_node_is_rival(n->seen))
+            report_rival(in, n);
+        else if (row->is_failed)
+            inspection_report(in, n, cut, "The standby node is running, but %s does not reach it.",
+                              NET_ENDPOINT_TEXT(&c->nodes[c->seed].endpoint));
+        else if (info_text_is(n->info, "role", "slave"))
+            check_replica(in, n);
+    }
+}
+
+void check_standby_copy(struct inspection *in, const struct inspected *n)
+{
+    static const struct advice add = {FINDING_WARNING, "Add a node of the standby region with `cairn-cluster add`."};
+    static const struct advice wait = {FINDING_WARNING, "Bring the shard's standby nodes back, and let their full sync end."};
+    static const struct advice behind = {FINDING_WARNING, "See \"When the standby falls behind\" in docs/regions.md."};
+    const struct copies copies = copies_of(in, n);
+
+    if (copies.all == 0)
+        inspection_report(in, n, add, "The shard has no standby copy, so the standby cannot be promoted.");
+    else if (copies.complete == 0)
+        inspection_report(in, n, wait, "The shard has no standby copy that is known to be complete.");
+    else if (census_standby_lag(in->census, n->seen) > (double)in->options->standby_lag_s)
+        inspection_report(in, n, behind, "The shard's standby is more than %" PRIu64 " s behind.", in->options->standby_lag_s);
+}
+
+/* ---- After a promotion ---- */
+
+void check_standby_majority(struct inspection *in)
+{
+    static const struct advice few = {FINDING_WARNING, "Start, replace or remove the standby nodes that are down."};
+    size_t answered = 0;
+
+    for (const struct inspected *n = in->nodes; n < in->end; n++)
+        answered += n->seen->row.is_standby && n->seen->answered;
+    if (2 * answered <= in->standby_count)
+        inspection_report(in, NULL, few, "A promotion needs a majority of the %zu standby nodes, and %zu of them answered.",
+                          in->standby_count, answered);
+}
+
+/* An asynchronous shard fails over by the votes of the masters, whose number is the same in both regions. */
+void check_promoted_shard(struct inspection *in, const struct inspected *n)
+{
+    static const struct advice stalls = {
+        FINDING_WARNING, "Add standby nodes, or lower sync-min-copies in the standby region with `cairn-cluster config --region NAME`."};
+    static const struct advice add = {FINDING_WARNING, "Add standby nodes in other zones with `cairn-cluster add`."};
+    const struct copies copies = copies_of(in, n);
+
+    if (copies.complete == 0)
+        return;
+    if (inspected_is_synchronous(n) && copies.complete < copies.needed)
+        inspection_report(in, n, stalls, "After a promotion the shard would not serve, with %u of the %" PRIu64 " sync-min-copies.",
+                          copies.complete, copies.needed);
+    else if (copies.electable < 2)
+        inspection_report(in, n, add, "After a promotion the shard would have no replica that can take over.");
+    else if (inspected_is_synchronous(n) && in->standby_count < INVENTORY_VOTERS_MIN)
+        inspection_report(in, n, add, "After a promotion the shard would have too few witnesses to fail over.");
+    else if (inspected_is_synchronous(n) && copies.electable <= copies.needed)
+        inspection_report(in, n, stalls, "After a promotion the loss of one copy would stop the shard, because of sync-min-copies.");
+    else if (!copies.are_spread)
+        inspection_report(in, n, add, "After a promotion all copies of the shard would be in one zone or on one machine.");
+}
