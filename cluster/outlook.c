@@ -142,7 +142,8 @@ bool outlook_has_keys(const struct cluster *c)
 bool outlook_is_only_replica(const struct cluster *c)
 {
     for (size_t i = 1; i < c->node_count; i++)
-        if (c->nodes[i]->master == c->myself->master && is_neighbour(c, c->nodes[i]) && answers(c, c->nodes[i]) && c->nodes[i]->repl_offset > 0)
+        if (c->nodes[i]->master == c->myself->master && is_neighbour(c, c->nodes[i]) && answers(c, c->nodes[i]) &&
+            c->nodes[i]->repl_offset > 0)
             return false;
     return c->myself->master != NULL;
 }
@@ -195,8 +196,10 @@ void outlook_print_standby(const struct cluster *c, struct buf *out)
         const char *state = node_is(n, NODE_NOADDR) ? "replaced" : node_is(n, NODE_PFAIL | NODE_FAIL) ? "unreachable" : "reachable";
 
         if (node_is_standby(n) && !node_is(n, NODE_HANDSHAKE))
-            buf_append_format(out, "standby_node%u:id=%s,ip=%s,port=%u,tls_port=%u,bus_port=%u,master=%s,nofailover=%d,state=%s,region=%s,hostname=%s\r\n",
-                              count++, n->id, n->ip, n->port, n->tls_port, n->bus_port, n->master != NULL ? n->master->id : "", node_is(n, NODE_NOFAILOVER), state,
-                              n->region, n->hostname);
+            buf_append_format(
+                out,
+                "standby_node%u:id=%s,ip=%s,port=%u,tls_port=%u,bus_port=%u,master=%s,nofailover=%d,state=%s,region=%s,hostname=%s\r\n",
+                count++, n->id, n->ip, n->port, n->tls_port, n->bus_port, n->master != NULL ? n->master->id : "",
+                node_is(n, NODE_NOFAILOVER), state, n->region, n->hostname);
     }
 }

@@ -21,7 +21,7 @@ struct outlook {
     bool has_joined;  /* it belongs to a cluster with slots, which has not forgotten it */
     bool misses_node; /* a member does not answer */
     bool misses_active_node;
-    unsigned copies;  /* the median number of nodes in a shard */
+    unsigned copies; /* the median number of nodes in a shard */
 
     bool has_majority;
     char in_charge[CLUSTER_ID_SIZE + 1]; /* the master that should run the planner; empty if there is none */

@@ -9,7 +9,7 @@
 struct provision {
     const struct net_endpoint *from, *to;
     const struct net_endpoint *archive_from; /* the model for the archive-* settings; with NULL the node keeps its own */
-    bool is_group; /* a group replicates its users, and derives its sync-* settings */
+    bool is_group;                           /* a group replicates its users, and derives its sync-* settings */
 };
 
 /* Copies and saves the users, the login between nodes, and the archive-* and sync-* settings. It deletes users that `from` lacks. */

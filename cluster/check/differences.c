@@ -213,7 +213,8 @@ void check_settings(struct inspection *in)
             const bool is_secret = directive_is_secret(name) || slice_is(name, "archive-repository"); /* a URL may have a password */
 
             if (is_compared(name))
-                add(n->seen->row.is_standby && directive_is_regional(name) ? &standby : &c, (struct item){n, name, hash_sum(value), is_secret ? (struct slice){0} : value});
+                add(n->seen->row.is_standby && directive_is_regional(name) ? &standby : &c,
+                    (struct item){n, name, hash_sum(value), is_secret ? (struct slice){0} : value});
         }
     }
     finish(in, &c);

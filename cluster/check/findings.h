@@ -18,7 +18,8 @@ struct findings_options {
     bool is_anonymous; /* nobody has signed in, so only the census is used */
 };
 
-#define FINDINGS_DEFAULTS ((struct findings_options){.backup_hours = 48, .certificate_days = 14, .disk_free_percent = 10, .standby_lag_s = 60})
+#define FINDINGS_DEFAULTS                                                                                                                  \
+    ((struct findings_options){.backup_hours = 48, .certificate_days = 14, .disk_free_percent = 10, .standby_lag_s = 60})
 
 /* The names that findings_option_set takes, up to a NULL. */
 extern const char *const findings_option_names[];

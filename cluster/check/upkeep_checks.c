@@ -30,7 +30,8 @@ void check_archive(struct inspection *in, const struct inspected *n)
     if (n->seen->row.is_witness)
         return;
     if (!info_text_is(n->info, "archive_enabled", "1"))
-        inspection_report(in, n, inspection_has_standby(in) ? regional : missing, "The node has no archive, although other nodes have one.");
+        inspection_report(in, n, inspection_has_standby(in) ? regional : missing,
+                          "The node has no archive, although other nodes have one.");
     else if (info_text_is(n->info, "role", "master") && info_text_field(n->info, "archive_last_error").size > 0)
         inspection_report(in, n, failing, "The log cannot be archived: %s", FIELD_TEXT(n, "archive_last_error"));
     else if (lag_s > ARCHIVE_LAG_MAX_S + info_text_number(n->info, "archive_interval_seconds"))

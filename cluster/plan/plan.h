@@ -27,11 +27,12 @@ enum plan_balance {
 
 /* What the goal wants of one node. */
 struct plan_wish {
-    bool joins;      /* it is to become a member and get a role; keep this set after it has joined */
-    bool leaves;     /* it is to be removed, whether it is up or not */
-    bool restarts;   /* it has yet to be restarted */
-    size_t shard_of; /* a joining node is to hold a copy of this node's shard; INVENTORY_NONE lets the planner choose */
-    double weight;   /* of a master's share of the slots */
+    bool joins;         /* it is to become a member and get a role; keep this set after it has joined */
+    bool leaves;        /* it is to be removed, whether it is up or not */
+    bool restarts;      /* it has yet to be restarted */
+    bool has_restarted; /* by this job, which therefore waits for it even if it is a standby node */
+    size_t shard_of;    /* a joining node is to hold a copy of this node's shard; INVENTORY_NONE lets the planner choose */
+    double weight;      /* of a master's share of the slots */
 };
 
 /* To replace a node, let it leave, and let its successor join with `shard_of` naming it. */

@@ -137,17 +137,13 @@ static bool remove_node(struct draft *d)
 /* The standby comes first, so that it never follows a newer version. A node that has restarted catches up before the next one stops. */
 static bool restart(struct draft *d)
 {
-    struct draft_node *next = NULL;
-
     EACH_NODE (n, d)
-        if (next == NULL && n->is->is_standby && n->wish->restarts)
-            next = n;
-    if (next == NULL)
-        return false;
-    EACH_NODE (n, d)
-        if (n->is->up && !n->wish->restarts && !d->goal->accepts_risk && !safety_is_ready(d, n))
+        if (n->is->is_standby && n->wish->has_restarted && !d->goal->accepts_risk && !safety_is_ready(d, n))
             return false;
-    return draft_act(d, PLAN_RESTART, next, NULL, "Restart the standby node %s.", draft_name(d, next));
+    EACH_NODE (n, d)
+        if (n->is->is_standby && n->wish->restarts)
+            return draft_act(d, PLAN_RESTART, n, NULL, "Restart the standby node %s.", draft_name(d, n));
+    return false;
 }
 
 /* ---- The order ---- */

@@ -7,6 +7,7 @@ add_executable(cairn-cluster
     config_command.c
     lockout.c
     move.c
+    regions.c
     reshape.c
     restart.c
     restart_record.c

@@ -40,7 +40,7 @@ static void add_rules(struct user_edit *edit, struct slice line)
 
 static enum err read_users(struct rollout *r)
 {
-    return settings_read(r->session, &(struct option_list){0}, &r->settings);
+    return settings_read(r->session, r->arguments->region, &(struct option_list){0}, &r->settings);
 }
 
 /* ---- Applying edits ---- */
@@ -110,6 +110,8 @@ static enum err check_has_master(const struct settings *all, const struct user_e
             return OK;
         needs_master = needs_master || receives_from_master(all, &all->nodes[i], edit->name);
     }
+    if (needs_master && all->nodes[0].node->row.is_standby)
+        return err_set(ERR_INVALID, "the standby of a group receives this user from the active region: change it there");
     return needs_master ? err_set(ERR_IO, "the group has no master: INFO group says why") : OK;
 }
 
@@ -223,6 +225,8 @@ static enum err plan_copy(struct rollout *r, struct edits *edits)
     for (size_t i = 0; i < all->count; i++)
         if (all->nodes[i].node == &all->census->nodes[all->census->seed])
             model = &all->nodes[i];
+    if (!census_node_is_in(&all->census->nodes[all->census->seed], r->arguments->region))
+        return err_set(ERR_INVALID, "the node whose users are copied must be in the region %s", r->arguments->region);
     if (model == NULL)
         return ERR_REPLIED;
     if (model->node->row.is_witness)

@@ -21,7 +21,7 @@ static const struct option_row basic_rows[] = {
     {"--timeout", NULL, OPTION_SECONDS, &given.timeout_ms, "SECONDS",
      "how long to wait without progress (default: 120), or in verify for a replica that lags (default: 60)"},
     {"--from", NULL, OPTION_TEXT, &given.from, "ID", "move: the master that gives up slots"},
-    {"--to", NULL, OPTION_TEXT, &given.to, "ID", "move: the master that receives the slots"},
+    {"--to", NULL, OPTION_TEXT, &given.to, "ID", "move: the master that receives the slots; switchover: the region that becomes active"},
     {"--slots", NULL, OPTION_NUMBER, &given.slots, "N", "move: the number of slots to take from --from"},
     {"--range", NULL, OPTION_LIST, &given.ranges, "A-B", "move: these slots, from whichever masters own them"},
     {"--weight", NULL, OPTION_LIST, &given.weights, "ID=W", "rebalance: a master's weight (default: 1; 0 empties it)"},
@@ -31,7 +31,11 @@ static const struct option_row basic_rows[] = {
 static const struct option_row further_rows[] = {
     {"--shards", NULL, OPTION_TEXT, &given.shards, "N", "the number of shards afterwards (default: as many as the nodes make)"},
     {"--replica-of", NULL, OPTION_TEXT, &given.replica_of, "ID", "add: make the new nodes replicas in this node's shard"},
-    {"--force", NULL, OPTION_FLAG, &given.force, NULL, "accept an outage, or fewer copies or zones, but never the loss of data"},
+    {"--force", NULL, OPTION_FLAG, &given.force, NULL,
+     "accept an outage, or fewer copies or zones, but never the loss of data; promote: silent standby nodes are down"},
+    {"--region", NULL, OPTION_TEXT, &given.region, "NAME",
+     "remove: all nodes of this standby region; restart, config, acl: only this region"},
+    {"--yes", NULL, OPTION_FLAG, &given.yes, NULL, "switchover, promote: do not ask for confirmation on a terminal"},
     {"--command", NULL, OPTION_TEXT, &given.restart_command, "COMMAND", "restart: a shell command for $CAIRN_NODE_HOST, $CAIRN_NODE_PORT"},
     {"--start-over", NULL, OPTION_FLAG, &given.start_over, NULL, "restart: include the nodes that an interrupted run has restarted"},
     {"--json", NULL, OPTION_FLAG, &given.json, NULL, "check: print the findings as JSON"},
@@ -40,6 +44,7 @@ static const struct option_row further_rows[] = {
     {"--backup-age", NULL, OPTION_TEXT, &given.backup_age, "HOURS", "check: the maximum age of the newest backup (default: 48)"},
     {"--certificate-days", NULL, OPTION_TEXT, &given.certificate_days, "DAYS", "check: how long certificates must last (default: 14)"},
     {"--disk-free", NULL, OPTION_TEXT, &given.disk_free, "PERCENT", "check: how much of each disk must be free (default: 10)"},
+    {"--standby-lag", NULL, OPTION_TEXT, &given.standby_lag, "SECONDS", "check: how far a standby region may be behind (default: 60)"},
     {"--by", NULL, OPTION_TEXT, &given.by, "slots|bytes", "rebalance: with bytes, also count the sizes of the slots (default: slots)"},
     {"--file", NULL, OPTION_TEXT, &given.file, "FILE",
      "config, acl: further arguments, such as passwords, one per line; - is the standard input"},
@@ -135,7 +140,7 @@ static enum err check_against_command(const struct option_list *options)
 {
     const struct command *c = given.command;
 
-    if (c == NULL || given.node == NULL || given.words.count < c->words_min)
+    if (c == NULL || given.node == NULL || (given.words.count < c->words_min && given.region == NULL))
         return err_set(ERR_SYNTAX, "arguments are missing");
     if (given.words.count > c->words_max)
         return err_set(ERR_SYNTAX, "too many arguments");

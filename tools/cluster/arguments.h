@@ -15,7 +15,8 @@ struct arguments {
     const char *node;         /* the first HOST:PORT, or a URL */
     struct option_list words; /* the arguments after it */
     struct link_options link;
-    bool ask_password, simulate;
+    bool ask_password, simulate, yes;
+    const char *region;
     msec_t timeout_ms; /* -1 if it was not given */
 
     /* create, add, remove, replace and restart */
@@ -30,7 +31,7 @@ struct arguments {
     /* check */
     bool json;
     struct option_list accepted;
-    const char *copies, *backup_age, *certificate_days, *disk_free;
+    const char *copies, *backup_age, *certificate_days, *disk_free, *standby_lag;
 
     /* config and acl */
     const char *file;

@@ -23,6 +23,7 @@ static enum err read_options(const struct arguments *a, struct findings_options 
     TRY(set_option(o, "copies", a->copies));
     TRY(set_option(o, "backup-age", a->backup_age));
     TRY(set_option(o, "certificate-days", a->certificate_days));
+    TRY(set_option(o, "standby-lag", a->standby_lag));
     return set_option(o, "disk-free", a->disk_free);
 }
 

@@ -32,6 +32,10 @@ enum err rebalance_command(struct session *s, const struct arguments *a) WARN_UN
 enum err cancel_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 enum err verify_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 
+/* regions.c */
+enum err switchover_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err promote_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+
 /* reshape.c and restart.c */
 enum err create_command(struct session *s, const struct arguments *a);
 enum err add_command(struct session *s, const struct arguments *a);

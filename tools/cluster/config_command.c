@@ -34,15 +34,24 @@ struct change {
 
 /* ---- Showing ---- */
 
+static bool differs_unexpectedly(const struct settings *all, struct slice name)
+{
+    const struct settings active = settings_of_region(all, false), standby = settings_of_region(all, true);
+
+    if (directive_is_regional(name))
+        return settings_differ(&active, SETTING_DIRECTIVE, name) || settings_differ(&standby, SETTING_DIRECTIVE, name);
+    return !directive_is_local(name) && settings_differ(all, SETTING_DIRECTIVE, name);
+}
+
 static enum err show_differences(struct rollout *r)
 {
     struct setting_list names;
     size_t found = 0;
 
-    TRY(settings_read(r->session, &r->words, &r->settings));
+    TRY(settings_read(r->session, r->arguments->region, &r->words, &r->settings));
     names = settings_names(&r->settings, SETTING_DIRECTIVE);
     for (size_t i = 0; i < names.count; i++) {
-        if (!directive_is_local(names.items[i].name) && settings_differ(&r->settings, SETTING_DIRECTIVE, names.items[i].name)) {
+        if (differs_unexpectedly(&r->settings, names.items[i].name)) {
             settings_print(&r->settings, SETTING_DIRECTIVE, names.items[i].name);
             found++;
         }
@@ -60,7 +69,7 @@ static enum err get(struct rollout *r)
     struct setting_list names;
     enum err e = OK;
 
-    TRY(settings_read(r->session, &r->words, &r->settings));
+    TRY(settings_read(r->session, r->arguments->region, &r->words, &r->settings));
     names = settings_names(&r->settings, SETTING_DIRECTIVE);
     for (size_t i = 0; i < r->words.count; i++) {
         size_t found = 0;
@@ -111,10 +120,10 @@ static enum err add_pair(struct change *c, const char *const pair[2])
     return OK;
 }
 
-/* Nodes that have the new value do not count, because an interrupted run may have set it. That must not merge two zones. */
+/* Nodes that have the new value do not count, because an interrupted run may have set it. That must not merge zones or regions. */
 static bool has_own_values(const struct settings *all, struct setting wanted)
 {
-    const bool is_place = slice_is(wanted.name, "availability-zone");
+    const bool is_place = slice_is(wanted.name, "availability-zone") || slice_is(wanted.name, "region");
     struct slice seen = {0};
 
     for (size_t i = 0; i < all->count; i++) {
@@ -144,6 +153,9 @@ static enum err check_directive(const struct settings *all, struct setting wante
             return err_set(ERR_INVALID, "%s has no directive %s", NET_ENDPOINT_TEXT(&all->nodes[i].node->endpoint), name);
     if (all->count > 1 && (is_identity || (is_local && has_own_values(all, wanted))))
         return err_set(ERR_INVALID, "each node has its own %s: change it there with CONFIG SET and CONFIG REWRITE", name);
+    if (directive_is_regional(wanted.name) && settings_differ(all, SETTING_DIRECTIVE, wanted.name) &&
+        !differs_unexpectedly(all, wanted.name))
+        return err_set(ERR_INVALID, "each region has its own %s: choose one with --region", name);
     return OK;
 }
 
@@ -245,7 +257,7 @@ static enum err await_archive(const struct rollout *r)
     for (size_t i = 0; i < r->settings.count; i++) {
         const struct census_node *node = r->settings.nodes[i].node;
 
-        if (!node->row.is_master)
+        if (!node->row.is_master || node->row.is_standby)
             continue;
         while ((e = poll_archive(a, &node->endpoint, clock_steady_ms() - began_ms)) == ERR_AGAIN &&
                clock_steady_ms() - began_ms < patience_ms) {
@@ -277,9 +289,13 @@ static enum err apply(struct rollout *r, struct change *c)
     const bool sets_password = c->pairs[PASSWORD].count > 0;
 
     r->changes[SETTING_DIRECTIVE] = true;
+    r->changes_logins = c->pairs[LINK].count > 0;
     r->changes[SETTING_USER] = sets_password;
     lockout_learn_passwords(r->session, &c->default_user);
-    TRY(settings_read(r->session, &c->names, &r->settings));
+    TRY(settings_read(r->session, r->arguments->region, &c->names, &r->settings));
+    for (size_t i = 0; i < c->names.count && r->settings.census->standby_region[0] != '\0'; i++)
+        if (strcmp(c->names.items[i], "region") == 0)
+            return err_set(ERR_INVALID, "the regions cannot be renamed while there is a standby");
     TRY(print_plan(r, c));
     if (sets_password && r->settings.census->kind == CENSUS_GROUP && !links_as_default(r, c))
         return err_set(ERR_INVALID, "the nodes of this group share the default user: change it with \"acl setuser\"");

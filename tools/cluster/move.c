@@ -6,6 +6,7 @@
 #include "cluster/admin/info_text.h"
 #include "cluster/plan/plan.h"
 #include "tools/cluster/commands.h"
+#include "tools/cluster/regions.h"
 #include "tools/cluster/transfer.h"
 
 #include <inttypes.h>
@@ -81,6 +82,7 @@ static enum err move(const struct slot_map *m, const struct arguments *a)
 
     if (a->to == NULL || a->to[0] == '\0')
         return err_set(ERR_INVALID, "move needs --to");
+    TRY(regions_require_active(m->session));
     TRY(slot_map_find(m, slice_str(a->to), &target));
     TRY(a->ranges.count > 0 ? choose_ranges(m, a, target, &chosen) : choose_lowest(m, a, target, &chosen));
     for (unsigned slot = 0; slot < SLOTS; slot++)
@@ -202,6 +204,7 @@ static enum err rebalance(const struct slot_map *m, const struct arguments *a)
 {
     struct slot_set slots;
 
+    TRY(regions_require_active(m->session));
     TRY(slot_map_check_has_slots(m));
     TRY(slot_map_check_masters(m));
     for (size_t i = 0; i < m->table.count; i++) {

@@ -40,11 +40,12 @@ struct reshape {
 /* The cluster keeps no trace of a forgotten node, so only the marker tells its name from a mistyped one. */
 static void name_marker(struct reshape *r)
 {
-    uint64_t names = 0;
+    const char *region = r->arguments->region;
+    uint64_t names = region != NULL ? hash_sum(slice_str(region)) : 0;
 
     for (size_t i = 0; i < r->leaving_names.count; i++)
         names += hash_sum(slice_str(r->leaving_names.items[i]));
-    if (r->leaving_names.count > 0 && !r->replaces)
+    if ((r->leaving_names.count > 0 || region != NULL) && !r->replaces)
         state_file_path(r->marker, "remove-%016llx", (unsigned long long)names);
 }
 
@@ -136,6 +137,8 @@ static enum err find_predecessor(const struct census *c, const char *name, size_
     for (size_t i = 0; i < c->count; i++) {
         const bool is_free = shard == successor && c->nodes[successor].row.slot_count == 0;
 
+        if (c->nodes[i].row.is_standby != c->nodes[successor].row.is_standby)
+            continue;
         if (c->nodes[i].row.has_lost_address && (is_free || c->inventory.nodes[i].master == shard)) {
             *out = i;
             found++;
@@ -171,17 +174,38 @@ static bool is_address_or_id(const char *name)
     return net_endpoint_parse(slice_str(name), &at) || (strlen(name) >= ID_PREFIX_MIN && name[strspn(name, "0123456789abcdef")] == '\0');
 }
 
+static void add_leaving(struct reshape *r, const struct census_node *n)
+{
+    ALLOC_GROW_BY_COUNT(r->leaving, r->leaving_count);
+    ALLOC_GROW_BY_COUNT(r->leaving_ids, r->leaving_count);
+    r->leaving[r->leaving_count] = n->endpoint;
+    memcpy(r->leaving_ids[r->leaving_count++], n->row.id, NODE_TABLE_ID_SIZE);
+}
+
+static enum err find_leaving_region(struct reshape *r, const struct census *c, const char *region)
+{
+    if (access(r->marker, F_OK) != 0)
+        TRY(census_require_region(c, region));
+    if (strcmp(region, c->active_region) == 0)
+        return err_set(ERR_INVALID, "%s is the active region: first make the other one active with switchover or promote", region);
+    for (size_t i = 0; i < c->count; i++)
+        if (census_node_is_in(&c->nodes[i], region))
+            add_leaving(r, &c->nodes[i]);
+    return OK;
+}
+
 /* An unknown name is a mistake, or a node that an earlier run has removed. */
 static enum err find_leaving(struct reshape *r, const struct census *c)
 {
+    if (r->arguments->region != NULL)
+        return find_leaving_region(r, c, r->arguments->region);
     for (size_t i = 0; i < r->leaving_names.count; i++) {
         const char *name = r->leaving_names.items[i];
         size_t node = 0;
         const enum err e = r->replaces ? find_predecessor(c, name, &node) : find_member(c, name, INVENTORY_NONE, &node);
 
         if (e == OK) {
-            r->leaving[r->leaving_count] = c->nodes[node].endpoint;
-            memcpy(r->leaving_ids[r->leaving_count++], c->nodes[node].row.id, NODE_TABLE_ID_SIZE);
+            add_leaving(r, &c->nodes[node]);
         } else if (e != ERR_NOT_FOUND || !is_address_or_id(name) || (r->replaces && !has_shard(c, c->candidates[0]))) {
             return e;
         } else if (!r->replaces && access(r->marker, F_OK) != 0 && !is_alone(r, name)) {
@@ -252,7 +276,7 @@ static enum err change_cluster(struct reshape *r, const struct census *c, const 
     if (r->arguments->replica_of != NULL) {
         TRY(find_member(c, r->arguments->replica_of, INVENTORY_NONE, &node));
         memcpy(r->shard_of, c->nodes[node].row.id, sizeof r->shard_of);
-    } else if (r->replaces) {
+    } else if (r->replaces && r->leaving_count > 0) {
         memcpy(r->shard_of, r->leaving_ids[0], sizeof r->shard_of);
     }
     p.census.slot_bytes = true;
@@ -314,8 +338,6 @@ static enum err run(struct session *s, const struct arguments *a, struct reshape
     r.session = s;
     r.arguments = a;
     r.joining = xcalloc(r.joining_names.count + 1, sizeof *r.joining);
-    r.leaving = xcalloc(r.leaving_names.count + 1, sizeof *r.leaving);
-    r.leaving_ids = xcalloc(r.leaving_names.count + 1, sizeof *r.leaving_ids);
     name_marker(&r);
     e = change(&r);
     if (e == OK && r.marker[0] != '\0' && !a->simulate)
@@ -348,6 +370,8 @@ enum err add_command(struct session *s, const struct arguments *a)
 
 enum err remove_command(struct session *s, const struct arguments *a)
 {
+    if (a->region != NULL && a->words.count > 0)
+        return err_set(ERR_SYNTAX, "name either nodes or --region");
     return run(s, a, (struct reshape){.job = PLAN_JOB_CHANGE, .leaving_names = a->words});
 }
 

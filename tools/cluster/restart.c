@@ -26,6 +26,7 @@ struct restart {
     struct census_options options;
     struct restart_record record;
     struct buf restarted; /* the IDs of this run, so that a node which crashes after its start is not restarted for ever */
+    size_t skipped;       /* standby nodes that are due, but cannot be reached */
 };
 
 /* ---- The operator's command ---- */
@@ -41,6 +42,7 @@ static enum err export_node(const struct census *c, size_t node)
         {"CAIRN_NODE_HOSTNAME", n->row.hostname[0] != '\0' ? n->row.hostname : n->endpoint.host},
         {"CAIRN_NODE_ID", n->row.id},
         {"CAIRN_NODE_ZONE", c->inventory.nodes[node].zone},
+        {"CAIRN_NODE_REGION", n->row.region},
     };
 
     if (n->endpoint.port == 0)
@@ -102,7 +104,7 @@ static enum err check_return(const struct restart *r, const struct census *befor
     enum err e;
 
     for (size_t i = 0; i < before->count; i++)
-        if (i != node && before->nodes[i].answered)
+        if (i != node && before->nodes[i].answered && !before->nodes[i].row.is_standby)
             seeds[0] = before->nodes[i].endpoint;
     if ((e = census_take(&r->session->admin, &(struct census_options){.seeds = seeds, .seed_count = 2}, &c)) != OK)
         return e == ERR_CLOSED ? e : ERR_AGAIN;
@@ -136,14 +138,25 @@ static enum err restart_node(void *context, const struct census *c, size_t node)
 
 /* ---- The order ---- */
 
+/* A standby that is cut off does not hold up the active region. */
 static enum err aim(void *context, const struct census *c, struct plan_goal *goal)
 {
-    const struct restart *r = context;
+    struct restart *r = context;
 
     goal->accepts_risk = r->arguments->force;
-    for (size_t i = 0; i < c->count; i++)
-        goal->wishes[i].restarts =
-            restart_record_is_due(&r->record, &c->nodes[i]) && !info_text_lists(buf_slice(&r->restarted), c->nodes[i].row.id);
+    r->skipped = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct census_node *n = &c->nodes[i];
+
+        if (!census_node_is_in(n, r->arguments->region))
+            continue;
+        if (info_text_lists(buf_slice(&r->restarted), n->row.id))
+            goal->wishes[i].has_restarted = true;
+        else if (restart_record_is_due(&r->record, n) && n->row.is_standby && (!n->answered || n->row.is_failed))
+            r->skipped++;
+        else
+            goal->wishes[i].restarts = restart_record_is_due(&r->record, n);
+    }
     return OK;
 }
 
@@ -160,7 +173,7 @@ static enum err hand_back(const struct restart *r, const struct census *c, struc
         const struct inventory_node *n = &c->inventory.nodes[i];
         const char *address = NET_ENDPOINT_TEXT(&c->nodes[i].endpoint);
 
-        if (!n->up || n->master == i)
+        if (!n->up || n->master == i || n->is_standby)
             continue;
         if (!inventory_has_copy(&c->inventory, i))
             return err_set(ERR_AGAIN, "%s is not in sync with its master yet", address);
@@ -218,11 +231,16 @@ enum err restart_command(struct session *s, const struct arguments *a)
     TRY(census_take(&s->admin, &r.options, &c));
     if (c->kind == CENSUS_SINGLE || c->inventory.owners[0] == INVENTORY_NONE)
         e = err_set(ERR_INVALID, "%s belongs to no working cluster or group", NET_ENDPOINT_TEXT(&s->first));
-    else
+    else if ((e = census_require_region(c, a->region)) == OK)
         e = restart_record_open(&r.record, a, c);
+    for (size_t i = 0; i < c->count && c->nodes[c->seed].row.is_standby; i++)
+        if (c->nodes[i].answered && !c->nodes[i].row.is_standby)
+            s->first = c->nodes[i].endpoint;
     census_free(c);
     if (e == OK)
         e = restart_all(&r);
+    if (e == OK && r.skipped > 0)
+        e = err_set(ERR_IO, "%zu of the standby nodes cannot be reached: run the command again when they are back", r.skipped);
     if (e == OK)
         reshape_print_end(a->simulate, true);
     restart_record_close(&r.record, e == OK && !a->simulate);

@@ -149,10 +149,14 @@ enum err rollout_prepare(struct rollout *r)
 {
     const struct settings *all = &r->settings;
     const struct slice info = census_info(all->nodes[0].node);
+    const bool has_standby = all->census->standby_region[0] != '\0';
     enum err e = OK;
 
     if (!settings_are_complete(all))
-        return err_set(ERR_IO, "every node must take part: bring the missing nodes back, or replace or remove them");
+        return err_set(ERR_IO, "every node must take part: bring the missing nodes back, or replace or remove them%s",
+                       has_standby && r->arguments->region == NULL ? "; --region changes only one region" : "");
+    if (all->wanted < all->census->count && (r->changes[SETTING_USER] || r->changes_logins))
+        session_complain("warning: repeat this for the other region, because the regions log in to each other and serve the same users");
     if (all->census->kind == CENSUS_SINGLE && (info_text_number(info, "connected_slaves") > 0 || !info_text_is(info, "role", "master")))
         session_complain("warning: this server is in no cluster or group, so its master and its replicas are neither changed nor checked");
     for (size_t i = 0; i < all->count; i++) {

@@ -20,6 +20,7 @@ struct rollout {
     struct buf file;
     struct settings settings;    /* the command reads them */
     bool changes[SETTING_KINDS]; /* the command sets this, so that the right files are saved */
+    bool changes_logins;         /* of the nodes at each other */
     bool has_begun;              /* a node may have changed */
 };
 

@@ -103,10 +103,12 @@ static int compare_addresses(const void *left, const void *right)
 {
     const struct node_settings *a = left, *b = right;
 
+    if (a->node->row.is_standby != b->node->row.is_standby)
+        return a->node->row.is_standby ? 1 : -1;
     return strverscmp(NET_ENDPOINT_TEXT(&a->node->endpoint), NET_ENDPOINT_TEXT(&b->node->endpoint));
 }
 
-enum err settings_read(struct session *s, const struct option_list *directives, struct settings *out)
+enum err settings_read(struct session *s, const char *region, const struct option_list *directives, struct settings *out)
 {
     const struct census_options options = {.seeds = &s->first, .seed_count = 1, .timeout_ms = SESSION_TIMEOUT_MS};
     struct net_call *calls;
@@ -114,11 +116,15 @@ enum err settings_read(struct session *s, const struct option_list *directives, 
 
     *out = (struct settings){0};
     TRY(census_take(&s->admin, &options, &out->census));
+    TRY(census_require_region(out->census, region));
     out->nodes = xcalloc(out->census->count, sizeof *out->nodes);
     calls = xcalloc(out->census->count, sizeof *calls);
     for (size_t i = 0; i < out->census->count; i++) {
         const struct census_node *node = &out->census->nodes[i];
 
+        if (!census_node_is_in(node, region))
+            continue;
+        out->wanted++;
         if (!node->answered) {
             session_complain("%s: %s", node->endpoint.port != 0 ? NET_ENDPOINT_TEXT(&node->endpoint) : node->row.id, node->problem);
             continue;
@@ -140,6 +146,16 @@ enum err settings_read(struct session *s, const struct option_list *directives, 
     free(calls);
     qsort(out->nodes, out->count, sizeof *out->nodes, compare_addresses);
     return out->count > 0 ? OK : ERR_REPLIED;
+}
+
+struct settings settings_of_region(const struct settings *all, bool standby)
+{
+    size_t active = 0;
+
+    while (active < all->count && !all->nodes[active].node->row.is_standby)
+        active++;
+    return (struct settings){
+        .census = all->census, .nodes = all->nodes + (standby ? active : 0), .count = standby ? all->count - active : active};
 }
 
 void settings_fini(struct settings *all)

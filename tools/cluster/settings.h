@@ -27,20 +27,20 @@ struct node_settings {
 
 struct settings {
     struct census *census;
-    struct node_settings *nodes; /* those that have answered, in the order of their addresses */
-    size_t count;
+    struct node_settings *nodes; /* those that have answered, in the order of their addresses, with the standby last */
+    size_t count, wanted;        /* the second includes those that have not answered */
 };
 
 /*
- * Reads all users, all listed directives, and the named directives. It complains of each node that fails, and leaves it out. Call
- * settings_fini in any case.
+ * Reads all users, all listed directives, and the named directives. It complains of each node that fails, and leaves it out. It
+ * asks only the nodes of `region`, unless that is NULL. Call settings_fini in any case.
  */
-enum err settings_read(struct session *s, const struct option_list *directives, struct settings *out) WARN_UNUSED;
+enum err settings_read(struct session *s, const char *region, const struct option_list *directives, struct settings *out) WARN_UNUSED;
 void settings_fini(struct settings *all);
 
 static inline bool settings_are_complete(const struct settings *all)
 {
-    return all->count == all->census->count;
+    return all->count == all->wanted;
 }
 
 /* The data of the result is NULL if the node has no such directive or user. */
@@ -57,6 +57,9 @@ struct setting_list settings_names(const struct settings *all, enum setting_kind
 
 /* A directive that a node's version lacks is no difference, but a missing user is. */
 bool settings_differ(const struct settings *all, enum setting_kind kind, struct slice name);
+
+/* The nodes of the standby region, or the others. The result borrows from `all`. */
+struct settings settings_of_region(const struct settings *all, bool standby);
 
 /* These hide secrets. The first prints one line if the nodes agree, and otherwise each value with its nodes. */
 void settings_print(const struct settings *all, enum setting_kind kind, struct slice name);

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "cluster/admin/census.h"
 #include "tools/cluster/commands.h"
+#include "tools/cluster/regions.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -201,6 +202,7 @@ void slot_map_print_migration(const struct answer *migration)
 static enum err status(const struct slot_map *m, const struct arguments *a)
 {
     (void)a;
+    TRY(regions_print_status(m->session));
     for (size_t i = 0; i < m->table.count; i++) {
         const struct node_row *node = &m->table.rows[i];
         struct answer migrations;

@@ -15,7 +15,12 @@ static const struct {
     const char *story;
     enum err result;
 } scenes[] = {
-    {"d", OK}, {"dddd", ERR_BUSY}, {"dccccd", OK}, {"dllllld", OK}, {"ffff", ERR_BUSY}, {"dsdsd", OK},
+    {"d", OK},
+    {"dddd", ERR_BUSY},
+    {"dccccd", OK},
+    {"dllllld", OK},
+    {"ffff", ERR_BUSY},
+    {"dsdsd", OK},
     {"dsdsdsdsdsdsdsdsdsdsdsdsdsdsds", ERR_BUSY},
 };
 

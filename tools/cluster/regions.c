@@ -1,0 +1,302 @@
+/*
+ * regions.c - promote and switchover. A node coordinates both, so the tool only shows the plan, asks, and waits until all shards serve.
+ *
+ * A promotion calls no node of the other region, because a lost site would cost a timeout.
+ */
+#include "tools/cluster/regions.h"
+
+#include "cluster/admin/info_text.h"
+#include "cluster/admin/waiter.h"
+#include "cluster/check/findings_print.h"
+#include "tools/cluster/commands.h"
+#include "tools/cluster/reshape.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { ATTEMPT_TIMEOUT_MS = 60000, PAUSE_MS = 5000, RETRY_MS = 500, POLL_TIMEOUT_MS = 2000, TEXT_SIZE = 512 };
+
+struct takeover {
+    struct session *session;
+    const struct arguments *arguments;
+    bool is_promotion;
+    char region[NODE_TABLE_REGION_SIZE]; /* that is to be active */
+    struct net_endpoint coordinator;
+    struct net_endpoint member; /* of that region */
+};
+
+static const char *printable(struct slice text, char out[TEXT_SIZE])
+{
+    info_text_copy(out, TEXT_SIZE, text);
+    return out;
+}
+
+#define PRINTABLE(text) printable((text), (char[TEXT_SIZE]){0})
+
+/* ---- For other commands ---- */
+
+static bool first_has_role(struct session *s, const char *roles)
+{
+    struct answer info = {0};
+    const bool has = ADMIN_ASK(&s->admin, &s->first, &info, "INFO", "region") == OK &&
+                     info_text_lists(slice_str(roles), PRINTABLE(info_text_field(buf_slice(&info.text), "region_role")));
+
+    answer_free(&info);
+    return has;
+}
+
+enum err regions_require_active(struct session *s)
+{
+    if (first_has_role(s, "standby"))
+        return err_set(ERR_INVALID, "%s is in the standby region: name a node of the active one", NET_ENDPOINT_TEXT(&s->first));
+    return OK;
+}
+
+enum err regions_print_status(struct session *s)
+{
+    struct buf text = {0};
+    struct census *c;
+    enum err e;
+
+    if (!first_has_role(s, "active,standby"))
+        return OK;
+    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1}, &c));
+    findings_print_standby(c, &text);
+    e = census_require_current(c);
+    if (e == OK && text.size > 0)
+        (void)fwrite(text.data, 1, text.size, stdout); /* main checks the stream */
+    buf_free(&text);
+    census_free(c);
+    return e;
+}
+
+/* ---- The plan ---- */
+
+static void print_shard(const struct takeover *t, struct slice line)
+{
+    const uint64_t until_ms = info_text_item_number(line, "data_time_ms");
+    const time_t until = (time_t)(until_ms / 1000);
+    struct net_endpoint node = {.port = (uint16_t)info_text_item_number(line, t->session->admin.tls ? "tls_port" : "port")};
+    char date[TEXT_SIZE];
+    struct tm parts;
+
+    info_text_copy(node.host, sizeof node.host, info_text_item(line, "host"));
+    printf("  %s  %" PRIu64 " slots", NET_ENDPOINT_TEXT(&node), info_text_item_number(line, "slots"));
+    if (t->is_promotion && until_ms != 0 && gmtime_r(&until, &parts) != NULL && strftime(date, sizeof date, "%F %T", &parts) > 0)
+        printf("  data until %s.%03u UTC", date, (unsigned)(until_ms % 1000));
+    putchar('\n');
+}
+
+static void print_plan(const struct takeover *t, struct slice plan)
+{
+    size_t shards = 0;
+
+    for (struct slice rest = plan; rest.size > 0;) {
+        struct slice line = info_text_take(&rest, '\n');
+
+        if (!slice_starts(info_text_take(&line, ':'), "shard") || info_text_item_number(line, "slots") == 0)
+            continue;
+        if (shards++ == 0)
+            printf("The masters in the region %s would be:\n", t->region);
+        print_shard(t, info_text_take(&line, '\r'));
+    }
+    if (info_text_field(plan, "warning").size > 0)
+        session_complain("warning: %s", PRINTABLE(info_text_field(plan, "warning")));
+}
+
+/* What refuses a switchover may pass in a moment, so there the attempt itself decides. */
+static enum err show_plan(const struct takeover *t)
+{
+    static const char *const words[] = {"CLUSTER", "REGION", "PLAN", "FORCE"};
+    struct answer plan;
+    enum err e = OK;
+
+    TRY(admin_ask(&t->session->admin, &t->coordinator, &plan, words, t->arguments->force ? 4 : 3));
+    print_plan(t, buf_slice(&plan.text));
+    if (!info_text_is(buf_slice(&plan.text), "possible", "1") && (t->is_promotion || t->arguments->simulate))
+        e = err_set(ERR_INVALID, "%s", PRINTABLE(info_text_field(buf_slice(&plan.text), "refusal")));
+    answer_free(&plan);
+    return e;
+}
+
+static enum err confirm(const struct takeover *t)
+{
+    char line[TEXT_SIZE];
+
+    if (t->arguments->yes || !isatty(STDIN_FILENO))
+        return OK;
+    fprintf(stderr, "%s Type yes to make %s the active region: ",
+            t->is_promotion ? "Later writes will be lost." : "Writes will pause for a moment.", t->region);
+    return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0 ? OK : err_set(ERR_INVALID, "nothing was changed");
+}
+
+/* ---- The change ---- */
+
+/* An attempt that may have paused the clients for its whole time is not repeated. */
+static enum err attempt(const struct takeover *t)
+{
+    const struct admin *a = &t->session->admin;
+    const msec_t began_ms = a->now_ms(a->context);
+    struct net_call call = {.to = t->coordinator, .timeout_ms = ATTEMPT_TIMEOUT_MS};
+    enum err e;
+
+    if (!t->is_promotion)
+        NET_CALL_ADD(&call, "CLUSTER", "REGION", "SWITCHOVER", t->region);
+    else if (t->arguments->force)
+        NET_CALL_ADD(&call, "CLUSTER", "REGION", "PROMOTE", "FORCE");
+    else
+        NET_CALL_ADD(&call, "CLUSTER", "REGION", "PROMOTE");
+    a->call(a->context, &call, 1);
+    e = net_call_result(&call);
+    if (call.error != OK)
+        session_complain("the nodes may still make %s the active region: run the command again%s%s", t->region,
+                         t->is_promotion ? "" : " with --to ", t->is_promotion ? "" : t->region);
+    else if (e != OK && !t->is_promotion && a->now_ms(a->context) - began_ms >= PAUSE_MS)
+        e = ERR_BUSY;
+    net_call_fini(&call);
+    return e;
+}
+
+static enum err persist(const struct takeover *t, enum err (*request)(const struct takeover *t))
+{
+    struct waiter w = {.admin = &t->session->admin};
+    enum err e;
+
+    while ((e = request(t)) != OK && e != ERR_BUSY && strstr(err_text(), ": TRYAGAIN ") != NULL) {
+        TRY(waiter_pause(&w, "%s", err_text()));
+        TRY(w.admin->wait(w.admin->context, RETRY_MS));
+    }
+    return e;
+}
+
+static enum err check_master(const struct takeover *t, const struct census_node *n)
+{
+    const struct slice info = census_info(n);
+    const char *address = NET_ENDPOINT_TEXT(&n->endpoint);
+
+    if (!n->answered)
+        return err_set(ERR_AGAIN, "%s: %s", address, n->problem);
+    if (!info_text_is(info, "region_active", t->region) || !info_text_is(info, "role", "master") ||
+        !(info_text_is(info, "cluster_state", "ok") || info_text_is(info, "group_state", "ok")))
+        return err_set(ERR_AGAIN, "%s does not serve yet", address);
+    if (info_text_is(info, "sync_state", "stalled") ||
+        (info_text_is(info, "sync_state", "on") && info_text_number(info, "sync_members") < info_text_number(info, "sync_min_copies")))
+        return err_set(ERR_AGAIN, "%s waits for its witnesses, or for as many copies as sync-min-copies demands", address);
+    return OK;
+}
+
+static enum err check_serving(const struct takeover *t)
+{
+    const struct census_options options = {.seeds = &t->member, .seed_count = 1, .active_only = true, .timeout_ms = POLL_TIMEOUT_MS};
+    unsigned slots = 0;
+    struct census *c;
+    enum err e = census_take(&t->session->admin, &options, &c);
+
+    if (e != OK)
+        return e == ERR_IO ? ERR_AGAIN : e;
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && e == OK; n++) {
+        slots += n->row.slot_count;
+        if (n->row.slot_count > 0)
+            e = check_master(t, n);
+    }
+    census_free(c);
+    return e == OK && slots < SLOTS ? err_set(ERR_AGAIN, "%u slots have no master yet", SLOTS - slots) : e;
+}
+
+static enum err await_serving(const struct takeover *t)
+{
+    struct waiter w = {.admin = &t->session->admin};
+    enum err e;
+
+    while ((e = check_serving(t)) == ERR_AGAIN)
+        if ((e = waiter_pause(&w, "%s", err_text())) != OK)
+            break;
+    return e == OK ? OK : err_context(e, "the region %s is active, but not all its shards are known to serve", t->region);
+}
+
+static enum err take_over(const struct takeover *t, bool is_active)
+{
+    if (is_active) {
+        TRY(t->arguments->simulate ? OK : await_serving(t));
+        printf("The region %s is active already.\n", t->region);
+        return OK;
+    }
+    TRY(persist(t, show_plan));
+    if (t->arguments->simulate) {
+        reshape_print_end(true, true);
+        return OK;
+    }
+    TRY(confirm(t));
+    TRY(persist(t, attempt));
+    TRY(await_serving(t));
+    printf("The region %s is active. Send the clients there, and take a backup.\n", t->region);
+    return OK;
+}
+
+/* ---- Commands ---- */
+
+/* An active region is the result of an earlier run only if there has been a change of regions at all. */
+static enum err read_status(struct takeover *t, struct slice status, bool *is_active)
+{
+    info_text_copy(t->region, sizeof t->region, info_text_field(status, "region"));
+    *is_active =
+        info_text_is(status, "role", "active") && info_text_is(status, "state", "idle") && info_text_number(status, "generation") > 1;
+    if (*is_active || info_text_is(status, "role", "standby"))
+        return OK;
+    return err_set(ERR_INVALID, "%s is not a standby node: name a node of the region that is to become active",
+                   NET_ENDPOINT_TEXT(&t->member));
+}
+
+enum err promote_command(struct session *s, const struct arguments *a)
+{
+    struct takeover t = {.session = s, .arguments = a, .is_promotion = true, .coordinator = s->first, .member = s->first};
+    struct answer status;
+    bool is_active;
+    enum err e;
+
+    TRY(ADMIN_ASK(&s->admin, &s->first, &status, "CLUSTER", "REGION", "STATUS"));
+    e = read_status(&t, buf_slice(&status.text), &is_active);
+    answer_free(&status);
+    return e == OK ? take_over(&t, is_active) : e;
+}
+
+/* The node that the operator has named comes first. */
+static enum err choose_node(const struct census *c, const char *region, struct net_endpoint *out)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct census_node *n = &c->nodes[(c->seed + i) % c->count];
+
+        if (n->answered && census_node_is_in(n, region)) {
+            *out = n->endpoint;
+            return OK;
+        }
+    }
+    return err_set(ERR_IO, "no node of the region %s answers, and a switchover needs both regions", region);
+}
+
+static enum err switch_over(struct takeover *t, const struct census *c)
+{
+    const char *region = t->arguments->to != NULL ? t->arguments->to : c->standby_region;
+
+    if (c->standby_region[0] == '\0')
+        return err_set(ERR_INVALID, "%s knows no standby region", NET_ENDPOINT_TEXT(&t->session->first));
+    TRY(census_require_current(c));
+    TRY(census_require_region(c, region));
+    TRY(choose_node(c, c->active_region, &t->coordinator));
+    TRY(choose_node(c, region, &t->member));
+    info_text_copy(t->region, sizeof t->region, slice_str(region));
+    return take_over(t, strcmp(region, c->active_region) == 0);
+}
+
+enum err switchover_command(struct session *s, const struct arguments *a)
+{
+    struct census *c;
+    enum err e;
+
+    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1}, &c));
+    e = switch_over(&(struct takeover){.session = s, .arguments = a}, c);
+    census_free(c);
+    return e;
+}

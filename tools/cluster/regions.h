@@ -1,0 +1,15 @@
+/*
+ * regions.h - what the commands for slots need to know about regions. Both functions do nothing for a user who may not run INFO.
+ */
+#ifndef CAIRN_TOOLS_CLUSTER_REGIONS_H
+#define CAIRN_TOOLS_CLUSTER_REGIONS_H
+
+#include "tools/cluster/session.h"
+
+/* Prints the standby of each shard, if there is a standby region. */
+enum err regions_print_status(struct session *s) WARN_UNUSED;
+
+/* Refuses a first address in the standby region, whose map of the slots may be out of date. */
+enum err regions_require_active(struct session *s) WARN_UNUSED;
+
+#endif
