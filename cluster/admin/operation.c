@@ -128,7 +128,8 @@ enum err operation_provision(const struct operation *op, const struct census_nod
     if (from->row.is_standby == to->row.is_standby)
         p.archive_from = p.from;
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count && p.archive_from == NULL; n++)
-        if (n->is_member && n->row.is_standby == to->row.is_standby && info_text_is(census_info(n), "archive_enabled", "1"))
+        if (n != to && n->is_member && n->row.is_standby == to->row.is_standby && n->answered &&
+            (info_text_is(census_info(n), "archive_enabled", "1") || !info_text_is(census_info(to), "archive_enabled", "1")))
             p.archive_from = &n->endpoint;
     return operation_outcome(provision_settings(op->admin, &p));
 }

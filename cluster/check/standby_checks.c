@@ -52,6 +52,7 @@ void check_standby_nodes(struct inspection *in)
         FINDING_WARNING, "Start the node, or repair the link. If it is gone for good, run `cairn-cluster replace` or `remove`."};
     static const struct advice cut = {FINDING_WARNING, "Repair the network between the bus ports of the regions."};
     static const struct advice unnamed = {FINDING_WARNING, "Set the directive region on the node to the name of one of the two regions."};
+    static const struct advice stranded = {FINDING_WARNING, "Back the node up. Then `CLUSTER REPLICATE` makes it a copy of another shard."};
     const struct census *c = in->census;
 
     for (const struct inspected *n = in->nodes; n < in->end; n++) {
@@ -70,6 +71,8 @@ void check_standby_nodes(struct inspection *in)
                               NET_ENDPOINT_TEXT(&c->nodes[c->seed].endpoint));
         else if (info_text_is(n->info, "role", "slave"))
             check_replica(in, n);
+        else if (slice_contains(n->info, ":keys="))
+            inspection_report(in, n, stranded, "The node has keys of a shard that the active region does not have.");
     }
 }
 

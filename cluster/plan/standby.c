@@ -49,6 +49,25 @@ static void even_out(struct draft *d, struct draft_node *n)
         matching_place(n, best);
 }
 
+/* A spare would go to such a shard by itself, but it might do so only after the job has ended. */
+static void cover(struct draft *d, struct draft_shard *s)
+{
+    struct draft_node *best = NULL;
+
+    EACH_NODE (n, d) {
+        bool is_dispensable = n->target == NULL && draft_is_master(n) && !n->is->has_keys;
+
+        if (!n->is->is_standby || !n->healthy || n->departs || n->wish->joins || !safety_fits(n, s->bytes))
+            continue;
+        for (const struct draft_node *other = n->target != NULL ? n->target->placed : NULL; other != NULL; other = other->next_placed)
+            is_dispensable |= other != n && other->shard == n->shard && other->has_copy;
+        if (is_dispensable && (best == NULL || n->target == NULL))
+            best = n;
+    }
+    if (best != NULL)
+        matching_place(best, s);
+}
+
 static void place(struct draft *d)
 {
     EACH_NODE (n, d) {
@@ -68,6 +87,9 @@ static void place(struct draft *d)
         else if (draft_wished_shard(d, n) != NULL && n->target->placed_count > 1)
             matching_place(n, draft_wished_shard(d, n));
     }
+    EACH_SHARD (s, d)
+        if (s->placed_count == 0)
+            cover(d, s);
 }
 
 /* Whether one of the nodes that stay in the shard has its data. */
@@ -83,11 +105,19 @@ static bool is_covered(struct draft *d, struct draft_shard *s, struct draft_node
                       draft_name(d, without), draft_name(d, s->master));
 }
 
+/* A former master keeps its keys if its shard did not exist at a promotion. No other node has them. */
+static bool may_be_emptied(struct draft *d, struct draft_node *n)
+{
+    return !n->is->has_keys || !draft_is_master(n) ||
+           draft_hold(d, PLAN_REFUSED, n, "Node %s has keys that the active region may lack. Back it up, and send it CLUSTER RESET.",
+                      draft_name(d, n));
+}
+
 static bool replicate(struct draft *d)
 {
     EACH_NODE (n, d) {
         if (n->target == NULL || n->target == n->shard || !n->healthy || (n->shard != NULL && !is_covered(d, n->shard, n)) ||
-            !safety_has_space(d, n, n->target->bytes))
+            !safety_has_space(d, n, n->target->bytes) || !may_be_emptied(d, n))
             continue;
         draft_act(d, PLAN_REPLICATE, n, n->target->master, "Make %s a standby copy of %s.", draft_name(d, n),
                   draft_name(d, n->target->master));
@@ -120,7 +150,7 @@ static bool may_remove(struct draft *d, struct draft_node *n)
     EACH_SHARD (s, d)
         if (n->is->up && d->standby_count > 0 && !d->goal->accepts_risk && !is_covered(d, s, n))
             return false;
-    return true;
+    return may_be_emptied(d, n);
 }
 
 static bool remove_node(struct draft *d)

@@ -39,12 +39,16 @@ static void verify(const struct findings *f, bool all_answered)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    const bool has_standby = size > 0 && data[0] >= 128;
     struct census_node nodes[NODES] = {
         {.endpoint = {"10.0.0.1", 6379}, .row = {.id = "a", .is_master = true, .slot_count = SLOTS / 2}},
         {.endpoint = {"10.0.0.2", 6379}, .row = {.id = "b", .is_master = true, .slot_count = SLOTS / 2}},
-        {.endpoint = {"10.0.0.3", 6379}, .row = {.id = "c", .master = "a"}},
+        {.endpoint = {"10.0.0.3", 6379}, .row = {.id = "c", .master = "a", .is_standby = has_standby}},
     };
-    const struct census census = {.kind = size > 0 ? data[0] % (CENSUS_CLUSTER + 1) : CENSUS_SINGLE, .nodes = nodes, .count = NODES};
+    const struct census census = {.kind = size > 0 ? data[0] % (CENSUS_CLUSTER + 1) : CENSUS_SINGLE,
+                                  .nodes = nodes,
+                                  .count = NODES,
+                                  .standby_region = {has_standby ? 'w' : '\0'}};
     struct answer_source source = {.at = size > 0, .more = end_of_input};
     const struct admin admin = {.call = reply, .context = &source, .tls = true};
     struct answer infos[NODES] = {0};

@@ -103,6 +103,7 @@ static const struct {
     {"-", {"", "", "The shard has no standby copy, so"}},
     {"xy", {"", "region_data_time_ms:0", "no standby copy that is known to be complete"}},
     {"xy", {"", "master_link_status:down", "WARNING standby: The replica has no link"}},
+    {"-", {"", "role:master\r\ndb0:keys=1", "has keys of a shard that"}},
     {"x!", {"", "", "a majority of the 2 standby nodes"}},
     {"x", {"", "", "WARNING promotion: After a promotion the shard would have no replica"}},
     {"xx", {"", "", "would be in one zone"}},

@@ -177,6 +177,7 @@ static const struct {
     {PLAN_JOB_CHANGE, "Ab Ba x*+ y*+ x*+ y*+", "replicate 4>0, replicate 5>2, replicate 6>2, replicate 7>0, done"},
     {PLAN_JOB_CHANGE, "Ax* By* Cz* d+", "refused: The standby region has no node for the new shard"},
     {PLAN_JOB_CHANGE, "Ax* By* Cz* d+ x*+", "move, replicate 7>6, done"},
+    {PLAN_JOB_CHANGE, "Ax*y* By* Cz* d+", "move, replicate 1>7, done"},
     {PLAN_JOB_CHANGE, "Ax* By* Cz* D-x*-", "move, remove 7, remove 6, done"},
     {PLAN_JOB_CHANGE, "Ax* By* Cz* D-x*", "move, replicate 7>0, remove 6, done"},
     {PLAN_JOB_CHANGE, "Ab-x* Bay*", "refused: Without h1:1, its shard would have only 1 of 2 copies."},
