@@ -39,7 +39,7 @@ class Machine:
 
     def __init__(self, folder: str, number: int) -> None:
         self.root, self.address = os.path.join(folder, f"node{number}"), f"127.0.0.{number}"
-        self.zone = "ABCBCAABC"[number - 1]
+        self.zone = "ABCBCAABC"[number % 10 - 1]
         self.config = self.root + "/etc/cairn/node.conf"
         self.process: subprocess.Popen[bytes] | None = None
         for path in ("/etc/cairn", "/var/lib/cairn", "/var/log/cairn"):
@@ -81,13 +81,13 @@ class Machine:
 
 
 class Site:
-    """The administration machine and the machines 10.0.0.1 to 10.0.0.9."""
+    """The administration machine and the machines 10.0.0.1 to 10.0.0.9, and 10.0.0.11 to 10.0.0.16 for a second region."""
 
     def __init__(self) -> None:
         self.terminal = manual.Terminal()
         self.terminal.environment.update(no_proxy="*", NO_PROXY="*", XDG_STATE_HOME=self.terminal.folder)
         self.ports = {port: str(free_port()) for port in ("6379", "6380", "9121", "26379")}
-        self.machines = {number: Machine(self.terminal.work, number) for number in range(1, 10)}
+        self.machines = {number: Machine(self.terminal.work, number) for number in (*range(1, 10), *range(11, 17))}
         self.shell = RemoteShell(os.path.join(self.terminal.folder, "bin"),
                                  lambda host, command: self._as_root(self.machines[int(host.split(".")[-1])], command, ""))
 
@@ -102,6 +102,11 @@ class Site:
         with open(machine.with_own_paths(first.split()[-1]), "a" if first.startswith("# Add to ") else "w") as f:
             for line in machine.with_own_paths(self._local(text)).splitlines(keepends=True):
                 f.write(line if line.startswith("group-") else line.replace("127.0.0.1", machine.address))
+
+    def configure(self, page: str, heading: str, each: Iterable[int]) -> None:
+        """Writes only the configuration file of a procedure."""
+        for number in each:
+            self._write(self.machines[number], next(text for kind, text in blocks(section(page, heading)) if kind == "conf"))
 
     def _install_package(self, machine: Machine) -> None:
         machine.stop()

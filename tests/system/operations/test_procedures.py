@@ -42,6 +42,11 @@ PROCEDURES = {
     "group convert": ("groups.md", "Convert a standalone server"),
     "group leave": ("groups.md", "Go back to a standalone server"),
     "group recover": ("groups.md", "Recover after the loss of most nodes"),
+    "standby": ("regions.md", "Set up a standby"),
+    "drill": ("regions.md", "Run a drill"),
+    "disaster": ("regions.md", "Recover from a disaster"),
+    "way back": ("regions.md", "Bring the old region back"),
+    "remove standby": ("regions.md", "Remove a standby or a lost region"),
     # test_sentinel_move.py follows these two.
     "from sentinel": ("redis-sentinel.md", "Move to a group"),
     "to sentinel": ("redis-sentinel.md", "Return to Redis"),
@@ -168,6 +173,24 @@ def _() -> None:
         site.follow(*PROCEDURES["group prepare"], each=[2, 3])
         site.follow(*PROCEDURES["group convert"], each=[1])
         site.run("redis-cli -h 10.0.0.3 -n 3 DBSIZE", f"(integer) {KEYS}")
+
+
+@test("an operator who follows the manual sets up a standby, runs a drill, loses a region, and goes back", seconds=600)
+def _() -> None:
+    east, west = range(1, 7), range(11, 17)
+    with new_site() as site:
+        set_up(site)
+        site.run("cairn-snapshot backup -h 10.0.0.1 /backups", "...")
+        site.configure(*PROCEDURES["prepare"], each=west)
+        site.follow(*PROCEDURES["standby"], each=west)
+        site.follow(*PROCEDURES["drill"])
+        site.run("cairn-cluster verify 10.0.0.11:6379 | grep -c '^  replica'", "9")
+        for number in east:
+            site.machines[number].fail()
+        for name in ("disaster", "way back", "remove standby"):
+            site.follow(*PROCEDURES[name])
+        check_keys(site)
+        site.run("redis-cli -c -h 10.0.0.1 --raw GET disaster | tail -1", "survived")
 
 
 @test("every procedure of the manual that shows commands with their output is followed by a test")
