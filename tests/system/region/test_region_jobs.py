@@ -137,7 +137,7 @@ def _() -> None:
         must(next(node for node in east if node.state()["role"] == "master"), "SET", "key", "value")
         says(tool("add", seed, *addresses(west[:2]), status=1), "a standby region needs 3 to 7 nodes")
         tool("add", seed, *addresses(west))
-        says(tool("acl", seed, "setuser", "app", "on", ">secret"), "on 6 nodes")
+        says(tool("acl", seed, "setuser", "app", "on", ">secret", "--no-save"), "on 6 nodes")
         expect_checks(east[0], nodes="ok", copies="ok", users="ok", settings="ok", standby="ok")
         says(tool("switchover", west[0].address, "--to", "east"), "is active already")
 

@@ -179,7 +179,7 @@ static const struct {
     {PLAN_JOB_CHANGE, "Ax* By* Cz* d+ x*+", "move, replicate 7>6, done"},
     {PLAN_JOB_CHANGE, "Ax*y* By* Cz* d+", "move, replicate 1>7, done"},
     {PLAN_JOB_CHANGE, "Ax* By* Cz* D-x*-", "move, remove 7, remove 6, done"},
-    {PLAN_JOB_CHANGE, "Ax* By* Cz* D-x*", "move, replicate 7>0, remove 6, done"},
+    {PLAN_JOB_CHANGE, "Ax* By* Cz* D-x*", "move, replicate 7>2, remove 6, done"},
     {PLAN_JOB_CHANGE, "Ab-x* Bay*", "refused: Without h1:1, its shard would have only 1 of 2 copies."},
     {PLAN_JOB_CHANGE, "A-bx*! Bay*? a+0", "replicate 6>0, failover 6, remove 0, done"},
     {PLAN_JOB_CHANGE, "Ax*- By*", "refused: Without h1:1, the shard of h0:1 would have no standby copy."},
