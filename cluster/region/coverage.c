@@ -60,17 +60,10 @@ static bool keeps_own_writes(const struct cluster *c)
 
 bool coverage_is_available(const struct cluster *c)
 {
-    if (!node_is_standby(c->myself) || !c->replication || cluster_is_group(c) || keeps_own_writes(c))
-        return false;
-    return c->config.allow_replica_migration || !has_active_master(c->myself);
+    return node_is_standby(c->myself) && c->replication && !cluster_is_group(c) && !keeps_own_writes(c);
 }
 
 /* ---- The choice ---- */
-
-static bool stays_rather(const struct node *a, const struct node *b)
-{
-    return is_available(a) != is_available(b) ? is_available(b) : has_smaller_id(a, b);
-}
 
 static struct copies *count_copies(const struct cluster *c)
 {
@@ -84,7 +77,7 @@ static struct copies *count_copies(const struct cluster *c)
             continue;
         copies = &all[n->master->index];
         copies->count++;
-        if ((n == c->myself ? cluster_my_offset(c) : n->repl_offset) > 0 && (copies->kept == NULL || stays_rather(n, copies->kept)))
+        if ((n == c->myself ? cluster_my_offset(c) : n->repl_offset) > 0 && (copies->kept == NULL || has_smaller_id(n, copies->kept)))
             copies->kept = n;
     }
     return all;
