@@ -1,6 +1,10 @@
 foreach(name codec nodes_conf join epochs update arrival failure failover turns resign pace ballot claim missed_claim inherit ledger commands)
     unit_test(cluster_${name} SOURCES test_${name}.c scene.c lab.c USES cluster)
 endforeach()
+foreach(name standby adoption)
+    unit_test(cluster_${name} SOURCES test_${name}.c sites.c ../../sim/world.c ../../sim/world_heap.c ../../sim/world_links.c
+              ../../sim/network.c USES cluster)
+endforeach()
 unit_test(cluster_guard SOURCES test_guard.c scene.c lab.c USES cluster)
 foreach(name witness term roster sync_role sync_recovery)
     unit_test(cluster_${name} SOURCES test_${name}.c sync_scene.c lab.c USES cluster)
