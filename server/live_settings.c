@@ -204,7 +204,7 @@ static enum err region(void *context, struct config *c)
     if (cluster_of(context) != NULL)
         cluster_service_read(cluster_of(context), judge_region, &change);
     buf_free(&text);
-    return change.refusal != NULL ? err_set(ERR_INVALID, "%s", change.refusal) : cluster(context, c);
+    return change.refusal != NULL ? err_set(ERR_INVALID, "%s", change.refusal) : OK;
 }
 
 static enum err source(void *context, struct config *c)
@@ -351,7 +351,8 @@ void settings_watch(struct node *n, struct config *c)
         {"cluster-announce-client-port", CONFIG_APPLY, cluster},
         {"cluster-announce-client-tls-port", CONFIG_APPLY, cluster},
         {"availability-zone", CONFIG_APPLY, cluster},
-        {"region", CONFIG_APPLY, region},
+        {"region", CONFIG_CHECK, region},
+        {"region", CONFIG_APPLY, cluster},
         {"cluster-preferred-endpoint-type", CONFIG_APPLY, cluster},
         {"cluster-replica-validity-factor", CONFIG_APPLY, cluster},
         {"cluster-migration-barrier", CONFIG_APPLY, cluster},
