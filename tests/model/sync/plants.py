@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 class Plant(NamedTuple):
     part: str       # the part of the model that finds it
-    rule: int | str  # a name such as N5 is a rule of cluster.md
+    rule: int | str  # a name such as N5 is a rule of cluster.md, and A5 one of regions.md
     text: str       # what the broken variant does
 
 
@@ -92,6 +92,18 @@ PLANTS = {
     "drop_unconfirmed": Plant("move", 13, "a new master deletes keys before it has committed its own ledger"),
     "slots_by_map": Plant("move", 13, "a new master serves what its old slot map gives it"),
     "key_by_key": Plant("move", 15, "MIGRATE moves single keys, each step committed"),
+    "promote_minority": Plant("promotion", "A3", "a minority of the standby is enough"),
+    "shared_numbers": Plant("promotion", "A3", "both regions use the same generation numbers"),
+    "no_catch_up": Plant("promotion", "A5", "the standby prepares before it has the last writes"),
+    "no_yield": Plant("promotion", "A5", "a switchover is committed while the masters are only paused"),
+    "yield_expires": Plant("promotion", "A6", "a master that has yielded serves again after a restart or a timeout"),
+    "promise_expires": Plant("promotion", "A6", "a prepared node follows again after a restart or a timeout"),
+    "joins_again": Plant("promotion", "A6", "a node joins an attempt that it has left"),
+    "anybody_aborts": Plant("promotion", "A6", "a node that never joined an attempt reports it as abandoned"),
+    "never_asks": Plant("promotion", "A6", "nobody asks for the outcome"),
+    "undecided_ignored": Plant("promotion", "A7", "a majority overrules an attempt whose outcome is unknown"),
+    "adopts_older": Plant("promotion", "A7", "a prepared node adopts an older activation"),
+    "coordinator_joins": Plant("promotion", "A7", "a coordinator joins another attempt while its own is running"),
     "absent_kept": Plant("rewind", 16, "a key that the master does not have stays"),
     "values_later": Plant("rewind", 16, "the values are read later than the position of the view"),
     "old_positions": Plant("rewind", 16, "rows keep positions of the lost tail"),
