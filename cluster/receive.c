@@ -113,6 +113,7 @@ static void apply_pong(struct cluster *c, struct incoming *in)
     l->asked = 0;
     failure_on_pong(c, n);
     claim_on_pong(c, n, l, &in->h);
+    c->state_due |= !c->ok && c->generation > 1; /* the masters of an activation serve as soon as they have heard each other */
 }
 
 /*

@@ -75,6 +75,22 @@ static void save_ledger(struct cluster_service *s, const struct cluster_actions 
     buf_free(&text);
 }
 
+/* Under lock. */
+static void note_lease(struct cluster_service *s)
+{
+    msec_t until = cluster_writes_until(s->core);
+
+    atomic_store(&s->writes_until_ms, until == INT64_MAX ? until : until - s->wall_start_ms + s->monotonic_start_ms);
+}
+
+/* A switchover ends between two ticks. The writes that it has held must not be judged by the lease of the last tick. */
+static void note_lease_on_recovery(struct cluster_service *s, const struct cluster_actions *todo)
+{
+    for (size_t i = 0; i < todo->count; i++)
+        if (todo->list[i].type == CLUSTER_STATE && todo->list[i].ok)
+            note_lease(s);
+}
+
 static struct cluster_actions step_core(struct cluster_service *s, const struct cluster_event *event)
 {
     struct cluster_actions todo;
@@ -87,6 +103,7 @@ static struct cluster_actions step_core(struct cluster_service *s, const struct 
     pthread_mutex_unlock(&s->core_lock);
     save_ledger(s, &todo);
     cluster_holdings_mark(s);
+    note_lease_on_recovery(s, &todo);
     cluster_obey(s, &todo);
     cluster_holdings_answer(s);
     if (s->observer != NULL)
@@ -179,14 +196,6 @@ static void report(struct cluster_service *s)
         if (has_changed && s->frozen && !s->frozen_changed && wal_sync_to(wal, wal_tail(wal)) == OK)
             (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REGION, .region = &frozen});
     } while (s->frozen_changed);
-}
-
-/* Under lock. */
-static void note_lease(struct cluster_service *s)
-{
-    msec_t until = cluster_writes_until(s->core);
-
-    atomic_store(&s->writes_until_ms, until == INT64_MAX ? until : until - s->wall_start_ms + s->monotonic_start_ms);
 }
 
 /* Under lock. A long read must not keep a replica from applying the last writes of the master that it is about to replace. */
