@@ -90,6 +90,7 @@ def servers_of_each_role():
             with master.connect() as c:
                 c.must("SET", "k", "v")
                 c.command("NO SUCH COMMAND")
+                c.command("INCR", "k")
             servers += [master, replica]
         yield servers
 
