@@ -70,6 +70,8 @@ static struct id_rows id_join(const struct id_rows *a, const struct id_rows *b)
 /* Whether a BIG value of this type, whose record counts so many, may have these rows. */
 static bool is_counted(const struct id_rows *i)
 {
+    if (i->type == OBJ_JSON) /* its record counts its pages */
+        return i->elements == i->count;
     switch (obj_rows(i->type)) {
     case OBJ_ROWS_CHUNKS: return true;                     /* what is all zeros has no row */
     case OBJ_ROWS_INDEXED: return i->elements <= i->count; /* the ends are in the record */
