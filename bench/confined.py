@@ -112,13 +112,16 @@ def row(workload: str, server: str, f: Figures, ratio: str = "") -> None:
 
 
 def take_turns(servers: dict[str, Confined], words: list[object], seed: int, *, keys: int, seconds: int,
-               count: int) -> dict[str, Figures]:
-    """Runs one workload in `count` turns. The rate is that of all turns together, and each latency is the median of the turns."""
+               count: int, loads: bool) -> dict[str, Figures]:
+    """Runs one workload in `count` turns. It lasts for `seconds`, or makes one request for each key if it `loads` the data.
+
+    The rate is that of all turns together, and each latency is the median of the turns.
+    """
     turns: dict[str, list[Figures]] = {name: [] for name in servers}
     for turn in range(count):
         first, end = (keys * part // count for part in (turn, turn + 1))
         loading = ["-f", first, "-n", end - first]
-        amount = loading if "key:__next_int__" in words else ["-s", max(1, seconds // count)]
+        amount = loading if loads else ["-s", max(1, seconds // count)]
         for name in sorted(servers, reverse=turn % 2 == 1):
             with servers[name].running():
                 turns[name].append(run("load", "-p", servers[name].port, "-S", seed * 1000 + turn, *amount, *words))
