@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/background.h"
 #include "persistence/atomic_file.h"
+#include "server/conf/config.h"
 #include "server/replication/state/holdings_recovery.h"
 #include "server/replication/state/repl_copy_state.h"
 #include "server/replication/state/repl_region.h"
@@ -139,6 +140,14 @@ static enum err write_file(struct repl *r)
     return e;
 }
 
+/* This part of the log is held, so it must not be long where the operator wants a short log. */
+static uint64_t unsaved_bytes_max(struct repl *r)
+{
+    const uint64_t segment_bytes = (uint64_t)config_int(node_config(r->node), "wal-segment-bytes");
+
+    return segment_bytes < UNSAVED_LOG_BYTES_MAX ? segment_bytes : UNSAVED_LOG_BYTES_MAX;
+}
+
 /* A history forgets its oldest ancestors, so the file follows each new replication id. */
 static bool is_outdated(struct repl *r)
 {
@@ -147,7 +156,7 @@ static bool is_outdated(struct repl *r)
 
     wal_history(r->wal, &history);
     return !h->has_file || h->is_failing || history.generation != h->file.log_generation ||
-           strcmp(history.replid, h->file.base.replid) != 0 || wal_tail(r->wal) - h->file.base.position > UNSAVED_LOG_BYTES_MAX;
+           strcmp(history.replid, h->file.base.replid) != 0 || wal_tail(r->wal) - h->file.base.position > unsaved_bytes_max(r);
 }
 
 /* Makes the holdings at the end of the log durable. */
