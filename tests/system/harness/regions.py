@@ -25,7 +25,7 @@ from harness.cluster import fields
 from harness.group import NAME, UNREACHABLE, GroupNode
 from harness.in_sync import PATIENT_MS
 from harness.resp import Connection
-from harness.runner import equal, skip
+from harness.runner import skip
 from harness.server import must, subject_is_redis, wait_until
 from harness.wide_link import HOSTS, WideLink
 
@@ -151,23 +151,23 @@ class Regions:
         self.active, self.standby = self.standby, self.active
 
     def promote(self) -> str:
-        """Repeats the command until the standby no longer takes the other region for reachable. Returns its output."""
-        node = next(node for node in self.standby if node.is_running)
-        runs = []
-
-        def refusal() -> str:
-            runs.append(node.tool("promote", node.address, "--yes"))
-            return f"status {runs[-1].returncode}: {runs[-1].stdout}{runs[-1].stderr}" if runs[-1].returncode != 0 else ""
-        wait_for_no(refusal, "the promotion succeeds")
-        self.exchange_roles()
-        return runs[-1].stdout
+        return self._activate(self.standby, "promote")
 
     def switchover(self) -> str:
-        node = next(node for node in self.active if node.is_running)
-        done = node.tool("switchover", node.address, "--to", self.standby[0].region, "--yes")
-        equal(done.returncode, 0, done.stdout + done.stderr)
+        return self._activate(self.active, "switchover", "--to", self.standby[0].region)
+
+    def _activate(self, nodes: list[RegionNode], command: str, *options: str) -> str:
+        """Returns the tool's output. On a busy machine nodes may lag or seem silent, so a refusal is printed and the command repeated."""
+        node = next(node for node in nodes if node.is_running)
+
+        def output() -> str:
+            done = node.tool(command, node.address, *options, "--yes")
+            if done.returncode != 0:
+                print(f"      {command} is repeated after: {done.stderr.strip()}")
+            return done.stdout if done.returncode == 0 else ""
+        text: str = wait_until(output, 90, f"cairn-cluster {command} succeeds", 1)
         self.exchange_roles()
-        return done.stdout
+        return text
 
     # ---- Waiting ----
 

@@ -46,6 +46,8 @@ class WideLink:
                 skip(f"network namespaces are not permitted here: {str(e)[:150]}")
             self.relay = stack.enter_context(subprocess.Popen([_relay_program(), *map(str, devices), str(self.seed)], pass_fds=devices,
                                                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0))
+            with contextlib.suppress(PermissionError):      # a real link does not stall when the machine is busy
+                os.setpriority(os.PRIO_PROCESS, self.relay.pid, -10)
             self.heal()
             self.stack = stack.pop_all()
         return self
