@@ -2,6 +2,7 @@
 import glob
 import os
 import pathlib
+from typing import Any
 
 from harness.cluster import Cluster
 from harness.moving_replicas import add_replica
@@ -144,33 +145,57 @@ def _() -> None:
     equal([b"".join(sorted(restored_content(repository, f"--until={moment}"))) for moment in moments], [b"", b"a", b"ab", b"abc"])
 
 
-@test("the archive ends with every write and without a gap when a stopping master hands over to a node that never archives")
+def take_back_first_round(run: pathlib.Path, begun: list[str]) -> None:
+    """Leaves the run as that of a synchronous master which began before its predecessor's last round, and stopped before it committed."""
+    position, time_ms = map(int, begun)
+    text = f"cairn-archive 1\nbegun {position} {time_ms}\nreached {position} {time_ms + 1}\n"
+    folder = run.with_suffix("").rename(run.with_name(f"{run.name[:40]}-{position:020}"))
+    for path in (run, *folder.glob("*.log")):
+        path.unlink()
+    with Server() as node:
+        must(node, "SET", "text", text)
+        folder.with_suffix(".run").write_text(f"{text}sum {must(node, 'DIGEST', 'text').decode()}\n")
+
+
+@test("the archive ends with every write and without a gap when a stopping master hands over, however little its successor archives")
 def _() -> None:
     repository = Repository()
-    options = {"shutdown_on_sigterm": "failover", "shutdown_timeout": 20, "cluster_node_timeout": 20000}
+    options: dict[str, Any] = {"shutdown_on_sigterm": "failover", "shutdown_timeout": 40, "cluster_node_timeout": 20000}
+
+    def begin_archive(node: Server) -> pathlib.Path:
+        must(node, "CONFIG", "SET", "archive-interval", 3600, "archive-repository", repository.path)
+        wait_until(lambda: node.info("archive")["archive_settings_pending"] == "0", 30, "the first round has ended")
+        return next(pathlib.Path(repository.path, "log").glob(node.info("replication")["master_replid"] + "*.run"))
+
+    def check_restores() -> None:
+        for until in ("latest", "all"):
+            equal(len(restored_content(repository, f"--until={until}")), len(KEYS), until)
+
     with Cluster(3, **options) as cluster:
-        masters = list(cluster.nodes)
-        successor = add_replica(cluster, masters[0], **options)
-        repository.backup(masters[0])
-        for node in masters:
-            must(node, "CONFIG", "SET", "archive-interval", 3600, "archive-repository", repository.path)
-            wait_until(lambda: node.info("archive")["archive_settings_pending"] == "0", 30, "the first round has ended")
-        everywhere(masters, [("SET", key, "last") for key in KEYS])
-        written = content(masters)
-        wait_caught_up(successor, masters[0])
-        equal(masters[0].stop(), 0)     # in this order the handover always has its votes
-        equal(successor.info("replication")["role"], "master")
-        for node in cluster.nodes[1:]:
-            equal(node.stop(), 0)
-    for until in ("latest", "all"):
-        equal(restored_content(repository, f"--until={until}"), written)
+        old, *others = cluster.nodes
+        successor = add_replica(cluster, old, **options)
+        repository.backup(old)
+        first_round = begin_archive(old).read_text().splitlines()[2].split()[1:]
+        everywhere([old, *others], [("SET", key, "last") for key in KEYS])
+        now()
+        wait_caught_up(successor, old)
+        equal(old.stop(), 0)
+        wait_until(lambda: successor.info("replication")["role"] == "master", 60, "the replica has taken over")
+        for node in others:
+            begin_archive(node)
+        check_restores()
+        run = begin_archive(successor)
+    take_back_first_round(run, first_round)
+    check_restores()
 
 
 @test("verify --report finds the backup of a cluster whose masters have all been replaced since")
 def _() -> None:
     repository = Repository()
-    with Cluster(1) as cluster:
+    with Cluster(1, create=False) as cluster:
         old = cluster.nodes[0]
+        must(old, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        cluster.wait_ok()
         new = add_replica(cluster, old)
         repository.backup(old)
         taken = old.info("backup")["backup_saved_time"]

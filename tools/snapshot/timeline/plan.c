@@ -288,13 +288,20 @@ static enum err find_all(struct planning *p, const struct until *u, struct sourc
     return e;
 }
 
+/* The log of a new master may be archived only up to a time before its promotion. Its predecessor's then counts until that promotion. */
 static msec_t last_end_before(const struct catalog *c, msec_t time_ms)
 {
     msec_t last_ms = 0;
 
-    for (size_t i = 0; i < c->run_count; i++)
-        if (c->runs[i].run.reached_ms < time_ms && c->runs[i].run.reached_ms > last_ms)
-            last_ms = c->runs[i].run.reached_ms;
+    for (size_t i = 0; i < c->run_count; i++) {
+        const struct archive_changes *changes = &c->runs[i].notes.changes;
+        msec_t end_ms = c->runs[i].run.reached_ms;
+
+        if (changes->count > 0 && changes->all[0].time_ms > end_ms && changes->all[0].time_ms <= time_ms)
+            end_ms = changes->all[0].time_ms - 1;
+        if (end_ms < time_ms && end_ms > last_ms)
+            last_ms = end_ms;
+    }
     return last_ms;
 }
 

@@ -59,11 +59,12 @@ static bool has_arrived(const struct way *w)
 {
     const struct catalog *c = w->source->catalog;
     const struct until *u = &w->source->until;
+    struct way ahead = *w;
 
     if (u->position != UINT64_MAX)
         return w->at >= u->position;
-    if (u->time_ms == INT64_MAX)
-        return w->at >= c->histories[w->source->history].last_run->run.reached;
+    if (u->time_ms == INT64_MAX) /* a former master may have archived more than its successor */
+        return w->at >= c->histories[w->source->history].last_run->run.reached && next_run(&ahead) == NULL;
     for (size_t i = 0; i < c->run_count; i++)
         if (c->runs[i].history == w->source->history && c->runs[i].run.reached <= w->at && c->runs[i].run.reached_ms >= u->time_ms)
             return true;
