@@ -122,6 +122,7 @@ struct resignation {
     bool may_tell; /* the successor of the acceptance */
     unsigned failures, failed_causes;
     uint64_t first_offset, last_offset; /* of its stream, at the first sign of the fault and at the last tick */
+    uint64_t mark_bytes;                /* of marks for a standby region that last_offset does not include yet */
     unsigned busy_ticks;                /* in how many ticks the stream has grown since that sign */
 };
 

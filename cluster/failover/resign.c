@@ -12,6 +12,7 @@
 #include "cluster/failover/diagnosis.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/manual.h"
+#include "cluster/failover/standing.h"
 #include "cluster/failover/stepdown.h"
 #include "cluster/model/action.h"
 #include "cluster/sync/sync_shard.h"
@@ -306,15 +307,22 @@ void resign_run(struct cluster *c)
     run_replica(c);
 }
 
+void cluster_note_mark(struct cluster *c, size_t bytes)
+{
+    c->failover->resignation.mark_bytes += bytes;
+}
+
 /* Notes whether clients still write to this master, from the first sign of a fault on. */
 static void watch_stream(struct cluster *c)
 {
     struct resignation *r = &c->failover->resignation;
+    uint64_t growth = c->repl_offset - r->last_offset, marks = growth < r->mark_bytes ? growth : r->mark_bytes;
 
+    r->mark_bytes -= marks;
     if (node_sickness(c->myself) == 0 && c->failover->port_check.failing_since == 0) {
         r->first_offset = c->repl_offset;
         r->busy_ticks = 0;
-    } else if (r->last_offset != c->repl_offset && r->busy_ticks < BUSY_TICKS) {
+    } else if (growth > marks && r->busy_ticks < BUSY_TICKS) {
         r->busy_ticks++;
     }
     r->last_offset = c->repl_offset;

@@ -1,5 +1,5 @@
 /*
- * standing.h - the driver's questions about this node's standing as a master. state.c, stepdown.c and diagnosis.c answer them.
+ * standing.h - the driver's questions about this node's standing as a master. The files of this folder answer them.
  */
 #ifndef CAIRN_CLUSTER_FAILOVER_STANDING_H
 #define CAIRN_CLUSTER_FAILOVER_STANDING_H
@@ -27,6 +27,9 @@ bool cluster_can_step_down(const struct cluster *c);
 
 /* Whether this master has a replica, reachable or not, that may be elected if this node falls silent. */
 bool cluster_has_successor(const struct cluster *c);
+
+/* This master has logged so many bytes for a standby region. They are no sign that clients still reach it. */
+void cluster_note_mark(struct cluster *c, size_t bytes);
 
 struct cluster_health {
     unsigned causes;     /* bits of enum health_cause: the driver's and the core's */

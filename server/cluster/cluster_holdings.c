@@ -50,6 +50,7 @@ void cluster_holdings_mark(struct cluster_service *s)
 {
     struct holder_log log = {.last = &s->holdings->event.applied, .unix_ms = clock_ms(CLOCK_REALTIME)};
     struct holdings mark;
+    size_t bytes;
     bool is_due;
 
     if (s->repl == NULL || node_is_replica(s->node))
@@ -59,8 +60,12 @@ void cluster_holdings_mark(struct cluster_service *s)
     pthread_mutex_lock(&s->core_lock);
     is_due = holder_next_mark(s->core, &log, &mark);
     pthread_mutex_unlock(&s->core_lock);
-    if (is_due)
-        repl_holdings_append(s->repl, &mark);
+    if (!is_due)
+        return;
+    bytes = repl_holdings_append(s->repl, &mark);
+    pthread_mutex_lock(&s->core_lock);
+    cluster_note_mark(s->core, bytes);
+    pthread_mutex_unlock(&s->core_lock);
 }
 
 void cluster_holdings_answer(struct cluster_service *s)

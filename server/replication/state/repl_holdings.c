@@ -334,18 +334,22 @@ void repl_holdings_report(struct repl *r, struct holdings_event *out)
         out->applied = out->note.held = (struct holdings){0};
 }
 
-void repl_holdings_append(struct repl *r, const struct holdings *mark)
+size_t repl_holdings_append(struct repl *r, const struct holdings *mark)
 {
     struct buf command = {0};
+    size_t bytes = 0;
 
     holdings_mark_print(mark, &command);
     pthread_mutex_lock(&r->role.publish_lock);
     pthread_mutex_lock(&r->holdings->lock);
-    if (!node_is_replica(r->node))
-        remember(r->holdings, mark, repl_append_mark(r, buf_slice(&command)) + command.size);
+    if (!node_is_replica(r->node)) {
+        bytes = command.size;
+        remember(r->holdings, mark, repl_append_mark(r, buf_slice(&command)) + bytes);
+    }
     pthread_mutex_unlock(&r->holdings->lock);
     pthread_mutex_unlock(&r->role.publish_lock);
     buf_free(&command);
+    return bytes;
 }
 
 void repl_holdings_answer(struct repl *r, const struct holder_verdict *verdict)

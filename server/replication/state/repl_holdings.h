@@ -44,8 +44,8 @@ void repl_holdings_on_change(struct repl *r, void (*notify)(void *context), void
 bool repl_holdings_have_news(struct repl *r);
 void repl_holdings_report(struct repl *r, struct holdings_event *out);
 
-/* A master logs a mark. This does not wait for the disk. */
-void repl_holdings_append(struct repl *r, const struct holdings *mark);
+/* A master logs a mark, without waiting for the disk. Returns by how much the stream has grown. */
+size_t repl_holdings_append(struct repl *r, const struct holdings *mark);
 
 /* An answer to an earlier wait is ignored. */
 void repl_holdings_answer(struct repl *r, const struct holder_verdict *verdict);

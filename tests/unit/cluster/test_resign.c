@@ -154,6 +154,28 @@ START_TEST(master__with_a_full_disk_asks_ever_more_rarely_and_never_risks_asynch
 }
 END_TEST
 
+START_TEST(master__with_a_blocked_port_does_not_take_marks_for_writes_of_clients)
+{
+    enum { MARK_BYTES = 80 };
+    const bool has_clients = _i == 1;
+    struct ward w;
+
+    open_ward(&w, true);
+    for (unsigned i = 0; i < PEERS; i++)
+        w.from[i].flags = HEALTH_FLAG_PORT_OPEN;
+    run_for(&w, CLUSTER_TICK_MS);
+    for (unsigned i = 0; i < PEERS; i++)
+        w.from[i].flags = HEALTH_FLAG_PORT_BLOCKED | (i == PARTNER ? HEALTH_FLAG_OFFER : 0);
+    for (unsigned ms = 0; ms < 2 * PATIENCE_MS; ms += CLUSTER_TICK_MS) {
+        cluster_note_mark(w.l.core, MARK_BYTES);
+        w.report.offset += (uint64_t)MARK_BYTES + has_clients;
+        run_for(&w, CLUSTER_TICK_MS);
+    }
+    ck_assert(w.to[VOTER].causes == HEALTH_PORT_BLOCKED && w.fenced == !has_clients);
+    lab_close(&w.l);
+}
+END_TEST
+
 START_TEST(master__hands_over_only_for_damage_while_the_mechanism_is_off)
 {
     struct ward w;
@@ -325,6 +347,7 @@ int main(void)
 
     tcase_add_test(tests, master__resigns_without_its_disk_and_serves_again_if_nobody_takes_over);
     tcase_add_test(tests, master__with_a_full_disk_asks_ever_more_rarely_and_never_risks_asynchronous_writes);
+    tcase_add_loop_test(tests, master__with_a_blocked_port_does_not_take_marks_for_writes_of_clients, 0, 2);
     tcase_add_test(tests, master__hands_over_only_for_damage_while_the_mechanism_is_off);
     tcase_add_test(tests, note__is_not_sent_to_a_peer_without_the_feature_which_counts_as_healthy);
     tcase_add_test(tests, stalled_disk__defers_a_heard_epoch_and_votes_only_if_the_others_are_too_few);
