@@ -11,6 +11,7 @@
 #include "server/node/node.h"
 #include "server/repair/repair.h"
 #include "server/replication/repl.h"
+#include "server/replication/state/repl_holdings.h"
 
 enum { UNAVAILABLE = 503 };
 
@@ -21,6 +22,8 @@ static bool is_whole(struct node *n)
 
     if (!node_is_replica(n) || node_replication(n) == NULL)
         return true;
+    if (cluster_service_region(node_bus(n)).standby && repl_holdings_status(node_replication(n)).slots > 0)
+        return true; /* also after a restart without its master */
     repl_report(node_replication(n), &r);
     return r.whole && !repl_is_incomplete(node_replication(n));
 }
