@@ -45,9 +45,9 @@ class Operator:
     def set_node_timeout(self, milliseconds: int) -> None:
         self.command("config", "set", "cluster-node-timeout", milliseconds)
 
-    def check(self, shards: int, *options: str) -> None:
+    def check(self, shards: int) -> None:
         """The witnesses follow a change by themselves, a little later. The disk of the test machine may be nearly full."""
-        words = ["check", self.running()[0].address, "--disk-free", "0", *options]
+        words = ["check", self.running()[0].address, "--disk-free", "0"]
         try:
             wait_until(lambda: run(*words).returncode == 0, 120, "a clean check", 0.5)
         except AssertionError as failure:
@@ -114,7 +114,7 @@ def _() -> None:
             operator.set_node_timeout(ALERT_MS)
             operator.check(5)
             operator.lose_zone("a", writers)
-            operator.check(5, "--accept", "archive")
+            operator.check(5)
             operator.lose_volume(writers)
             operator.set_node_timeout(PATIENT_MS)
             repository.backup(operator.running()[0])
