@@ -23,7 +23,7 @@
 #include "cluster/sync/roster.h"
 #include "cluster/sync/sync_shard.h"
 
-enum { ANNOUNCE_MS = 1000, PATIENCE_ANNOUNCEMENTS = 3 };
+enum { ANNOUNCE_MS = 1000, PATIENCE_ANNOUNCEMENTS = 3, PATIENCE_MS_MAX = 15000 };
 
 struct node_holdings {
     struct release_note note;
@@ -200,8 +200,9 @@ static msec_t announce_ms(const struct cluster *c)
 static msec_t patience_ms(const struct cluster *c)
 {
     const msec_t least_ms = PATIENCE_ANNOUNCEMENTS * announce_ms(c);
+    const msec_t wanted_ms = c->config.node_timeout_ms < PATIENCE_MS_MAX ? c->config.node_timeout_ms : PATIENCE_MS_MAX;
 
-    return c->config.node_timeout_ms > least_ms ? c->config.node_timeout_ms : least_ms;
+    return wanted_ms > least_ms ? wanted_ms : least_ms;
 }
 
 /* A node that has fallen silent may have lost its disk. */
