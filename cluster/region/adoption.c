@@ -138,6 +138,15 @@ static void take_roles(struct cluster *c)
 
 /* ---- Adoption ---- */
 
+/* A shard that was restored from a backup joins the active region with its slots, and knows no others. */
+static bool is_restored_shard(const struct cluster *c, const struct activation *a)
+{
+    const struct node *me = c->myself;
+
+    return c->generation == 0 && me->slot_count > 0 && me->slot_count < SLOTS && me->slot_count == c->assigned_count &&
+           strcmp(me->region, a->region) == 0 && activation_find_shard(a, me->shard_id) == NULL;
+}
+
 /* A new or reset node is not the one that the activation may name. It learns the present map from its peers. */
 static bool is_newcomer(const struct cluster *c)
 {
@@ -173,7 +182,7 @@ static void replace_activation(struct cluster *c, struct activation *a, msec_t c
 
 static void enter_generation(struct cluster *c, struct activation *a, msec_t committed_at)
 {
-    bool takes_roles = !cluster_is_group(c) && !is_newcomer(c); /* in a group, the record gives the roles */
+    bool takes_roles = !cluster_is_group(c) && !is_newcomer(c) && !is_restored_shard(c, a); /* in a group, the record gives the roles */
 
     epoch_see(c, a->epoch + a->shard_count);
     place_unnamed_nodes(c, a);
@@ -241,7 +250,7 @@ static bool read_message(struct slice bytes, int64_t *age_ms, struct activation 
 /* CLUSTER MEET with a wrong address must not demote the masters of an unrelated cluster. */
 static bool is_foreign(const struct cluster *c, const struct activation *a)
 {
-    if (c->assigned_count == 0 || cluster_is_group(c))
+    if (c->assigned_count == 0 || cluster_is_group(c) || is_restored_shard(c, a))
         return false;
     for (size_t i = 0; i < c->node_count; i++)
         if (activation_find_shard(a, c->nodes[i]->shard_id) != NULL)

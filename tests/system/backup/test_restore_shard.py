@@ -7,6 +7,7 @@ import shutil
 from harness import dump
 from harness.cluster import Cluster, cli, take_all_slots
 from harness.in_sync import ask, field, wait_field, wait_in_sync
+from harness.regions import RegionCluster
 from harness.replicas import offset, wait_caught_up
 from harness.restoring import KEYS, content, everywhere, restored_content
 from harness.runner import equal, test, true
@@ -205,3 +206,34 @@ def _() -> None:
         equal(ask(replica, "CLUSTER", "FAILOVER", "FORCE"), "OK")
         wait_until(lambda: ask(replica, "GET", "key") == "later", 30, "the replica serves the write")
         wait_field(master, "master_link_status", "up")
+
+
+@test("restore --rejoin brings a shard back after a switchover, but not while its standby copy is running", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with RegionCluster(shards=3) as r, Cluster(0, create=False) as active:
+        r.wait_caught_up()
+        r.switchover()
+        r.wait_caught_up()
+        active.nodes = list(r.west)
+        seed, lost, copy = r.west[0], r.west[2], r.standby_of(r.west[2])
+        everywhere(active.nodes, [("SET", key, "backed up") for key in KEYS])
+        repository.backup(seed)
+        wanted = content(active.nodes)
+        words = ["restore", "--rejoin", f"--port={seed.port}", "latest", temporary_folder()]
+        lose(active, lost)
+        for node in active.nodes:       # nobody else is to be suspected
+            ask(node, "CONFIG", "SET", "cluster-node-timeout", 60000)
+        wait_until(lambda: seed.info("region")["region_standby_nodes_reachable"] == "3", 60, "the standby answers")
+        true(f"the standby node {copy.id}" in (text := repository.run(*words, status=1)), text)
+        ask(seed, "CONFIG", "SET", "cluster-node-timeout", 3000)
+        name = copy.id
+        copy.kill()
+        wait_until(lambda: any(name in line and "unreachable" in line for line in seed.info("standby").values()), 60, "it is missed")
+        restored = follow_steps(active, repository.run(*words), region="west")
+        equal(dump.differences(wanted, content(active.nodes)), [])
+        copy.wipe()
+        ask(copy.start(), "CLUSTER", "MEET", seed.host, seed.port)
+        wait_until(lambda: {node.state().get("cluster_slots_ok") for node in r.east} == {"16384"}, 60, "the standby knows the new master")
+        wait_until(lambda: int(restored.info("region")["region_data_time_ms"]) > 0, 60, "the restored shard has a standby copy")

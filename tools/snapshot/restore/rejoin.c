@@ -126,13 +126,19 @@ static enum err note_lost_master(void *survey, const struct nodes_row *row)
     return OK;
 }
 
+static bool is_lost(const struct buf *lost, const char *id)
+{
+    for (size_t at = 0; at < lost->size; at += MANIFEST_NODE_ID_BYTES)
+        if (slice_equal(slice_of(lost->data + at, MANIFEST_NODE_ID_BYTES), slice_str(id)))
+            return true;
+    return false;
+}
+
 static enum err note_lost_replica(void *rejoin, const struct nodes_row *row)
 {
     struct buf *lost = &((struct rejoin *)rejoin)->lost_ids;
-    bool follows = false;
+    const bool follows = is_lost(lost, row->master);
 
-    for (size_t at = 0; at < lost->size; at += MANIFEST_NODE_ID_BYTES)
-        follows = follows || slice_equal(slice_of(lost->data + at, MANIFEST_NODE_ID_BYTES), slice_str(row->master));
     if (follows && !row->silent)
         return err_set(ERR_INVALID,
                        "the replica %.100s of the lost master is running, and may have newer data than the backup: let it "
@@ -141,6 +147,35 @@ static enum err note_lost_replica(void *rejoin, const struct nodes_row *row)
     if (follows)
         buf_append(lost, row->id, MANIFEST_NODE_ID_BYTES);
     return OK;
+}
+
+/* CLUSTER NODES omits the standby region. Its copies of the shard count like the replicas. */
+static enum err note_lost_standby(struct link *l, struct buf *lost)
+{
+    struct answer r;
+    enum err e = OK;
+    char *text;
+
+    TRY(link_ask(l, &r, "INFO", "standby"));
+    text = (char *)r.text.data;
+    while (e == OK && text != NULL) {
+        const char *line = strsep(&text, "\n"), *part = strstr(line, ",master=");
+        char id[MANIFEST_NODE_ID_BYTES + 1] = "", master[MANIFEST_NODE_ID_BYTES + 1];
+
+        if (part == NULL || sscanf(part, ",master=%40[0-9a-f]", master) != 1 || !is_lost(lost, master))
+            continue;
+        if (sscanf(line, "%*[^:]:id=%40[0-9a-f]", id) != 1 || strlen(id) != MANIFEST_NODE_ID_BYTES)
+            e = err_set(ERR_PROTOCOL, "INFO standby contains an invalid node ID");
+        else if (strstr(line, ",state=reachable") != NULL)
+            e = err_set(ERR_INVALID,
+                        "the standby node %s of the lost master is running, and may have newer data than the backup: stop the "
+                        "active region and promote the standby, or stop that node",
+                        id);
+        else
+            buf_append(lost, id, MANIFEST_NODE_ID_BYTES);
+    }
+    answer_free(&r);
+    return e;
 }
 
 static enum err survey_run(struct survey *s, struct link *l, size_t node)
@@ -156,6 +191,7 @@ static enum err survey_run(struct survey *s, struct link *l, size_t node)
         s->restored[slot] = slots[slot] && !s->served[slot];
     }
     TRY(nodes_each(l, s, note_lost_master));
+    TRY(note_lost_standby(l, &s->out->lost_ids));
     TRY(nodes_each(l, s->out, note_lost_replica));
     if (moved > 0)
         printf("%u slots of node %zu belong to working masters now, and are left out\n", moved, s->out->source + 1);
