@@ -11,6 +11,7 @@
 #include "cluster/failover/election.h"
 #include "cluster/failover/manual.h"
 #include "cluster/model/action.h"
+#include "cluster/sync/sync_region.h"
 
 static bool has_region(const struct node *n)
 {
@@ -143,7 +144,8 @@ void standby_review(struct cluster *c, bool warn)
     const char *owner;
 
     follow_directive(c, warn);
-    if (c->generation > 1)
+    /* In a group, the record of a later generation can arrive before its activation. That map says nothing about generation 1. */
+    if (c->generation > 1 || (c->sync->own != NULL && sync_region_is_ahead(c, &c->sync->own->record)))
         return;
     owner = region_of_all_slots(c);
     if (owner != NULL && strcmp(owner, region_active(c)) != 0)
