@@ -25,7 +25,7 @@ enum use { USE_SPARE, USE_SURPLUS, USE_EMPTY_SHARD, USE_NEEDED };
 /* The standby copies of one master. An array of them is indexed like the table of nodes. */
 struct copies {
     unsigned count;
-    const struct node *kept; /* the complete copy that stays; NULL if none is complete */
+    const struct node *kept; /* the copy that stays */
 };
 
 static bool is_up(const struct cluster *c, const struct node *n)
@@ -65,6 +65,17 @@ bool coverage_is_available(const struct cluster *c)
 
 /* ---- The choice ---- */
 
+static bool is_complete(const struct cluster *c, const struct node *n)
+{
+    return (n == c->myself ? cluster_my_offset(c) : n->repl_offset) > 0;
+}
+
+/* If no copy is complete, one stays all the same and the others may move: their full syncs may be waiting for the uncovered shard. */
+static bool stays_rather(const struct cluster *c, const struct node *a, const struct node *b)
+{
+    return is_complete(c, a) != is_complete(c, b) ? is_complete(c, a) : has_smaller_id(a, b);
+}
+
 static struct copies *count_copies(const struct cluster *c)
 {
     struct copies *all = xcalloc(c->node_count, sizeof *all);
@@ -77,7 +88,7 @@ static struct copies *count_copies(const struct cluster *c)
             continue;
         copies = &all[n->master->index];
         copies->count++;
-        if ((n == c->myself ? cluster_my_offset(c) : n->repl_offset) > 0 && (copies->kept == NULL || has_smaller_id(n, copies->kept)))
+        if (copies->kept == NULL || stays_rather(c, n, copies->kept))
             copies->kept = n;
     }
     return all;
@@ -97,7 +108,7 @@ static enum use use_of(const struct cluster *c, const struct copies *all, const 
     if (!is_neighbor(c, n) || !is_available(n))
         return USE_NEEDED;
     if (n->master != NULL && node_is_voter(n->master))
-        return all[n->master->index].kept != NULL && all[n->master->index].kept != n ? USE_SURPLUS : USE_NEEDED;
+        return all[n->master->index].kept != n ? USE_SURPLUS : USE_NEEDED;
     if (owner_in_shard(c, n) != NULL) /* it is about to follow a failover */
         return USE_NEEDED;
     return has_active_master(n) ? USE_EMPTY_SHARD : USE_SPARE;
