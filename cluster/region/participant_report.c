@@ -55,12 +55,13 @@ static bool sees_failover(const struct cluster *c)
     return c->failover->manual.end != 0;
 }
 
+/* A slot stays departing if its move ends with a restart of the source. So the marks tell whether a move is still offering one. */
 static bool moves_slots(const struct cluster *c)
 {
     const struct holdings *marked = holder_own(c);
     const struct ledger *ledger = ledger_of(c);
 
-    if (c->migrating_count + c->importing_count + c->departing_count + c->ownership->arriving_count + c->myself->open_count > 0)
+    if (c->migrating_count + c->importing_count + c->ownership->arriving_count + c->myself->open_count > 0)
         return true;
     if (!node_is_voter(c->myself))
         return false;
