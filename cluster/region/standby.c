@@ -32,6 +32,7 @@ static void classify(struct cluster *c, struct node *n)
     if (standby == node_is_standby(n))
         return;
     node_set_flags(c, n, standby ? NODE_STANDBY : 0, NODE_STANDBY);
+    cluster_changed_heard(c); /* a node that forgot the standby in a power cut would never accept its activation */
     if (n != c->myself)
         return;
     manual_reset(c);
