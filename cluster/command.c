@@ -113,7 +113,7 @@ static void forget(struct cluster *c, struct words w)
 
 static bool refuse_last_copy(struct cluster *c)
 {
-    if (!sync_is_last_copy(c))
+    if (!sync_is_last_copy(c) || (c->region->displaced && c->myself->slot_count == 0))
         return false;
     command_error(c, "This node is the last member of its in-sync set and cannot leave the shard");
     return true;
