@@ -13,6 +13,7 @@
  *     sim --sync --new-masters      most faults are failovers, and the winner often loses its disk at once
  *     sim --sync --seeds 1..999     histories of synchronous shards; --plant takes a name here (sync/plants.c)
  *     sim --group --seeds 1..999    histories of a replica group; it takes --sick, --new-masters and --plant as --sync does
+ *     sim --regions --seeds 1..99   an asynchronous cluster with a standby region; also with --sync or --group. --plant takes a name
  *     sim --creating --seeds 1..99  new clusters: how soon all nodes know the slots, the replicas and a failover
  *     sim --measure --seeds 1..999 [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS]
  *                                   how long the slots of a crashed master stay unserved
@@ -52,6 +53,7 @@ struct arguments {
     bool sick;                 /* of --sync */
     bool keep_going;           /* after a violation */
     bool zones;                /* of --sync */
+    bool regions, asynchronous;
     enum outage outage;
     int watch; /* a slot of --moving; -1: none */
     double limit; /* of measuring: 99 of 100 failovers take at most that many node timeouts; 0: none */
@@ -75,7 +77,7 @@ static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating |\n"
                     "            --measure | --group | --large | --last-claim | --last-copy | --lost-election | --zones |\n"
-                    "            --lose minority|machine|zone | --planner]\n"
+                    "            --lose minority|machine|zone | --planner | --regions [--sync | --group]]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -131,6 +133,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->sync = a->zones = true;
         else if (strcmp(argv[i], "--group") == 0)
             a->sync = a->group = true;
+        else if (strcmp(argv[i], "--regions") == 0)
+            a->regions = true;
         else if (strcmp(argv[i], "--creating") == 0)
             a->creating = true;
         else if (strcmp(argv[i], "--planner") == 0)
@@ -154,6 +158,10 @@ static bool parse(struct arguments *a, int argc, char **argv)
         else
             i++;
     }
+    if (a->regions && (a->moving || a->zones || a->sick || a->new_masters))
+        return false;
+    a->asynchronous = !a->sync;
+    a->sync |= a->regions; /* they run on the same simulated servers */
     if (a->plant_name != NULL && a->sync)
         a->plant = plant_named(a->plant_name);
     else if (a->plant_name != NULL)
@@ -232,6 +240,7 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
 
     r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .moving = a->moving,
                                             .new_masters = a->new_masters, .zones = a->zones, .group = a->group,
+                                            .regions = a->regions, .asynchronous = a->asynchronous,
                                             .sick = a->sick, .verbose = a->options.verbose});
     t->sync.faults += r.counts.faults;
     t->sync.replies += r.counts.replies;
@@ -241,6 +250,13 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     t->sync.drops += r.counts.drops;
     t->sync.rewinds += r.counts.rewinds;
     t->sync.moves += r.counts.moves;
+    t->sync.copies += r.counts.copies;
+    t->sync.joint_copies += r.counts.joint_copies;
+    t->sync.refetches += r.counts.refetches;
+    t->sync.region_promotions += r.counts.region_promotions;
+    t->sync.switchovers += r.counts.switchovers;
+    raise(&t->sync.promotion_ms, r.counts.promotion_ms);
+    raise(&t->sync.switchover_ms, r.counts.switchover_ms);
     if (r.hang_patiences > 0)
         t->times[t->time_count++] = r.hang_patiences;
     t->doomed += r.doomed;
@@ -325,6 +341,14 @@ static bool print_totals(const struct arguments *a, struct totals *t, double sec
                "%llu slots left to fix, settled at most %.1f s after healing, in %.1f s\n", t->moves, t->claimed, t->taken_back, t->accepted,
                t->risked, t->promotions, t->fixed, (double)t->settled_max_ms / 1000, seconds);
         return jobs_print_cells(t->cells) || !a->all_cells;
+    }
+    if (a->regions) {
+        printf("%llu faults, %llu replies checked, %llu slot moves, %llu full syncs and rewinds (%llu prepared, %llu fetched again), "
+               "%llu promotions, %llu switchovers, in %.1f s\n", t->sync.faults, t->sync.replies, t->sync.moves, t->sync.copies,
+               t->sync.joint_copies, t->sync.refetches, t->sync.region_promotions, t->sync.switchovers, seconds);
+        printf("without faults, a promotion took at most %lld ms, and a switchover paused writes for at most %lld ms\n",
+               t->sync.promotion_ms, t->sync.switchover_ms);
+        return true;
     }
     if (a->sync) {
         if (a->moving)

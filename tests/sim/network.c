@@ -100,6 +100,15 @@ msec_t network_delay(struct network *n)
     return delay;
 }
 
+msec_t network_delay_between(struct network *n, unsigned from, unsigned to)
+{
+    msec_t delay = network_delay(n);
+
+    if (network_is_wide(n, from, to))
+        delay += n->wide.delay_ms + (msec_t)rng_below(&n->rng, (uint64_t)n->wide.jitter_ms + 1);
+    return delay;
+}
+
 bool network_chance(struct network *n, unsigned per_mille)
 {
     return !n->calm && per_mille > 0 && rng_below(&n->rng, 1000) < per_mille;

@@ -37,7 +37,15 @@ struct network_options {
     bool partition_holds;           /* messages across a cut arrive after it (TCP), else they vanish */
 };
 
+/* The link between two regions. network_heal and network_calm leave it as it is. */
+struct wide_link {
+    unsigned first_far; /* the nodes from this one on are in the second region; 0: there is only one */
+    msec_t delay_ms, jitter_ms;
+    bool is_cut;
+};
+
 struct network {
+    struct wide_link wide;
     struct network_options options;
     struct rng rng;
     unsigned nodes;
@@ -60,12 +68,18 @@ bool network_second(struct network *n, msec_t now);
 /* Ends all faults but delays. */
 void network_calm(struct network *n);
 
+static inline bool network_is_wide(const struct network *n, unsigned from, unsigned to)
+{
+    return (from >= n->wide.first_far) != (to >= n->wide.first_far);
+}
+
 static inline bool network_cut(const struct network *n, unsigned from, unsigned to)
 {
-    return n->cut[from * n->nodes + to];
+    return n->cut[from * n->nodes + to] || (n->wide.is_cut && network_is_wide(n, from, to));
 }
 
 msec_t network_delay(struct network *n);
+msec_t network_delay_between(struct network *n, unsigned from, unsigned to); /* includes the wide link */
 bool network_chance(struct network *n, unsigned per_mille); /* false once calm */
 
 /* A network drawn at random, from gentle to hostile. */

@@ -547,6 +547,11 @@ void world_run_until(struct world *w, msec_t time)
     w->now = time;
 }
 
+void world_set_crash_rate(struct world *w, unsigned per_million_actions)
+{
+    w->options.crash_per_million_actions = per_million_actions;
+}
+
 void world_calm(struct world *w)
 {
     w->calm = true;

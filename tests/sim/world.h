@@ -135,6 +135,8 @@ void world_freeze(struct world *w, unsigned node, msec_t duration_ms);
 /* Whether the node is up and not frozen. */
 bool world_is_running(const struct world *w, unsigned node);
 
+void world_set_crash_rate(struct world *w, unsigned per_million_actions);
+
 void world_calm(struct world *w); /* no faults from here on; nodes that are down come back now */
 
 #endif

@@ -65,7 +65,7 @@ void links_remove(struct sim_node *n, link_t link)
 /* When something sent now by `from` reaches `to`; -1: never. */
 static msec_t arrival(struct world *w, unsigned from, unsigned to)
 {
-    msec_t at = w->now + network_delay(&w->network);
+    msec_t at = w->now + network_delay_between(&w->network, from, to);
 
     if (!network_cut(&w->network, from, to))
         return at;

@@ -8,21 +8,14 @@
 #include "cluster/sync/ledger_rules.h"
 #include "scene.h"
 
-enum { CLIENT_ONE_IN = 4 };
-
-struct cargo_entry {
-    enum { ENTRY_OTHER, ENTRY_VALUE, ENTRY_MARK } kind;
-    slot_t slot;
-    struct counter value;
-    struct buf ledger;
-};
+enum { CLIENT_ONE_IN = 4, DELETE_ONE_IN = 8 };
 
 static size_t entry_count(const struct cargo *c)
 {
     return c->entries.size / sizeof(struct cargo_entry);
 }
 
-static struct cargo_entry entry_of(const struct cargo *c, size_t id)
+struct cargo_entry cargo_entry_of(const struct cargo *c, size_t id)
 {
     struct cargo_entry entry = {0};
 
@@ -34,12 +27,12 @@ static struct cargo_entry entry_of(const struct cargo *c, size_t id)
 void cargo_fini(struct cargo *c)
 {
     for (size_t id = 0; id < entry_count(c); id++) {
-        struct cargo_entry entry = entry_of(c, id);
+        struct cargo_entry entry = cargo_entry_of(c, id);
 
-        buf_free(&entry.ledger);
+        buf_free(&entry.bytes);
     }
     buf_free(&c->entries);
-    for (unsigned i = 0; i < CARGO_SLOTS; i++)
+    for (unsigned i = 0; i < c->count; i++)
         buf_free(&c->slots[i].shown);
 }
 
@@ -50,7 +43,7 @@ static struct cluster *core_of(const struct server *s)
 
 /* ---- The log ---- */
 
-static void append(struct server *s, const struct cargo_entry *entry)
+void cargo_append(struct server *s, const struct cargo_entry *entry)
 {
     struct scene *scene = s->scene;
 
@@ -61,15 +54,37 @@ static void append(struct server *s, const struct cargo_entry *entry)
     buf_append(&scene->cargo.entries, entry, sizeof *entry);
 }
 
+struct cargo_entry cargo_last(const struct cargo *c, const struct journal *log, size_t end, enum cargo_kind kind)
+{
+    while (end-- > 0)
+        if (cargo_entry_of(c, log->entries[end].write.id).kind == kind)
+            return cargo_entry_of(c, log->entries[end].write.id);
+    return (struct cargo_entry){0};
+}
+
+unsigned cargo_index(const struct scene *scene, slot_t slot)
+{
+    unsigned i = 0;
+
+    while (i < scene->cargo.count && scene->cargo.slots[i].number != slot)
+        i++;
+    return i;
+}
+
+slot_t cargo_any_movable(struct scene *scene)
+{
+    return scene->cargo.slots[scene_below(scene, scene->cargo.movable)].number;
+}
+
 bool cargo_has_slot(const struct scene *scene, slot_t slot)
 {
-    return scene->moving && slot >= CARGO_FIRST && slot < CARGO_FIRST + CARGO_SLOTS;
+    return cargo_index(scene, slot) < scene->cargo.count;
 }
 
 struct counter cargo_get(const struct server *s, slot_t slot)
 {
     for (size_t i = s->log.size; i-- > 0;) {
-        const struct cargo_entry entry = entry_of(&s->scene->cargo, s->log.entries[i].write.id);
+        const struct cargo_entry entry = cargo_entry_of(&s->scene->cargo, s->log.entries[i].write.id);
 
         if (entry.kind == ENTRY_VALUE && entry.slot == slot)
             return entry.value;
@@ -79,13 +94,19 @@ struct counter cargo_get(const struct server *s, slot_t slot)
 
 void cargo_set(struct server *s, slot_t slot, struct counter value)
 {
-    append(s, &(struct cargo_entry){.kind = ENTRY_VALUE, .slot = slot, .value = value});
+    cargo_append(s, &(struct cargo_entry){.kind = ENTRY_VALUE, .slot = slot, .value = value});
+}
+
+void cargo_set_partial(struct server *s, slot_t slot)
+{
+    if (s->scene->regions.on)
+        cargo_set(s, slot, (struct counter){.count = 1});
 }
 
 bool cargo_only_marks(const struct server *s)
 {
     for (size_t i = 0; i < s->log.size; i++)
-        if (entry_of(&s->scene->cargo, s->log.entries[i].write.id).kind != ENTRY_MARK)
+        if (cargo_entry_of(&s->scene->cargo, s->log.entries[i].write.id).kind != ENTRY_MARK)
             return false;
     return true;
 }
@@ -102,8 +123,8 @@ static void append_mark(struct server *s)
 {
     struct cargo_entry entry = {.kind = ENTRY_MARK};
 
-    buf_append_slice(&entry.ledger, buf_slice(&s->ledger_file));
-    append(s, &entry);
+    buf_append_slice(&entry.bytes, buf_slice(&s->ledger_file));
+    cargo_append(s, &entry);
     s->p.cargo.mark = s->log.size;
 }
 
@@ -127,12 +148,12 @@ void cargo_repeat_ledger(struct server *s)
 
 void cargo_receive(struct server *s, struct journal_write write)
 {
-    const struct cargo_entry entry = entry_of(&s->scene->cargo, write.id);
+    const struct cargo_entry entry = cargo_entry_of(&s->scene->cargo, write.id);
 
     if (entry.kind != ENTRY_MARK || scene_has_bug(s->scene, SERVER_BUG_SLOTS_BY_MAP))
         return;
     buf_clear(&s->ledger_file);
-    buf_append_slice(&s->ledger_file, buf_slice(&entry.ledger));
+    buf_append_slice(&s->ledger_file, buf_slice(&entry.bytes));
     cargo_load_ledger(s);
 }
 
@@ -140,7 +161,7 @@ void cargo_receive(struct server *s, struct journal_write write)
 
 static uint32_t shown_count(const struct scene *scene, slot_t slot)
 {
-    return (uint32_t)(scene->cargo.slots[slot - CARGO_FIRST].shown.size / sizeof(uint32_t));
+    return (uint32_t)(scene->cargo.slots[cargo_index(scene, slot)].shown.size / sizeof(uint32_t));
 }
 
 static void execute(struct server *s, slot_t slot, bool is_write)
@@ -173,7 +194,7 @@ static void clients_turn(struct server *s, slot_t slot)
 static void reply(struct server *s, const struct cargo_reply *r)
 {
     struct scene *scene = s->scene;
-    struct buf *shown = &scene->cargo.slots[r->slot - CARGO_FIRST].shown;
+    struct buf *shown = &scene->cargo.slots[cargo_index(scene, r->slot)].shown;
     uint32_t write = 0;
 
     while (shown_count(scene, r->slot) < r->value.count)
@@ -186,7 +207,7 @@ static void reply(struct server *s, const struct cargo_reply *r)
         checker_fail(&scene->checker, "%s in slot %u: node %u answers with the count %u; clients have seen %u",
                      r->write_began != 0 ? "lost write" : "stale read", r->slot, s->index, r->value.count, shown_count(scene, r->slot));
     if (r->write_began != 0)
-        scene->cargo.slots[r->slot - CARGO_FIRST].served = r->write_began;
+        scene->cargo.slots[cargo_index(scene, r->slot)].served = r->write_began;
 }
 
 static void release(struct server *s)
@@ -202,18 +223,37 @@ static void release(struct server *s)
 
 void cargo_drop(struct server *s, slot_t slot)
 {
-    s->p.cargo.drops_due |= 1u << (slot - CARGO_FIRST);
+    s->p.cargo.drops_due |= 1u << cargo_index(s->scene, slot);
+}
+
+/* One turn of a deletion that takes time. True when it is complete and durable. */
+static bool delete_some(struct server *s, slot_t slot)
+{
+    const struct counter value = cargo_get(s, slot);
+
+    if (value.write != 0)
+        cargo_set_partial(s, slot);
+    else if (value.count == 0)
+        server_sync(s);
+    else if (scene_one_in(s->scene, DELETE_ONE_IN))
+        cargo_set(s, slot, (struct counter){0});
+    return value.count == 0;
 }
 
 void cargo_turn(struct server *s)
 {
-    release(s);
-    for (unsigned i = 0; i < CARGO_SLOTS && server_is_up(s); i++) {
-        slot_t slot = (slot_t)(CARGO_FIRST + i);
+    const bool has_clients = !s->scene->regions.on; /* regions have their own */
 
-        if (scene_one_in(s->scene, CLIENT_ONE_IN))
+    if (has_clients)
+        release(s);
+    for (unsigned i = 0; i < s->scene->cargo.count && server_is_up(s); i++) {
+        slot_t slot = s->scene->cargo.slots[i].number;
+
+        if (has_clients && scene_one_in(s->scene, CLIENT_ONE_IN))
             clients_turn(s, slot);
         if ((s->p.cargo.drops_due >> i & 1) == 0 || s->p.pause_end != 0)
+            continue;
+        if (s->scene->regions.on && !delete_some(s, slot))
             continue;
         s->p.cargo.drops_due &= ~(1u << i);
         scene_log(s->scene, s->index, "deletes the key of slot %u", slot);

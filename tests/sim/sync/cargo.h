@@ -14,22 +14,34 @@
 #include "base/types.h"
 #include "journal.h"
 
-enum { CARGO_FIRST = 1, CARGO_SLOTS = 2, CARGO_HELD_MAX = 16 };
+enum { CARGO_FIRST = 1, CARGO_SLOTS = 2, CARGO_SLOTS_MAX = 8, CARGO_HELD_MAX = 16 };
 
 struct scene;
 struct server;
 
 struct counter {
     uint32_t count; /* 0: there is no key */
-    uint32_t write; /* the id of the last increment */
+    uint32_t write; /* the id of the last increment; 0 with a count: only some keys of the slot are here */
+};
+
+/* What an entry of a log means. The last two kinds occur only with regions. */
+struct cargo_entry {
+    enum cargo_kind { ENTRY_OTHER, ENTRY_VALUE, ENTRY_MARK, ENTRY_OPEN, ENTRY_HOLDINGS } kind;
+    slot_t slot;
+    struct counter value;
+    uint32_t previous; /* of an increment with regions: the one that it followed */
+    unsigned arriving; /* OPEN: one bit for each slot whose keys are arriving or being deleted */
+    struct buf bytes;  /* owned. MARK: the ledger; OPEN: cluster_print_open; HOLDINGS: a struct standby_mark */
 };
 
 struct cargo {
-    struct buf entries; /* of struct cargo_entry, by the id of a write */
+    unsigned count, movable; /* the slots that move come first */
+    struct buf entries;      /* of struct cargo_entry, by the id of a write */
     struct {
+        slot_t number;
         struct buf shown; /* of uint32_t: for each count that a client has seen, its increment or 0 */
         msec_t served;    /* when the last acknowledged increment began */
-    } slots[CARGO_SLOTS];
+    } slots[CARGO_SLOTS_MAX];
 };
 
 /* What ends with the process. */
@@ -47,9 +59,24 @@ struct cargo_process {
 
 void cargo_fini(struct cargo *c);
 
+struct cargo_entry cargo_entry_of(const struct cargo *c, size_t id);
+
+/* The last entry of that kind among the first `end` of the log; all zero if there is none. */
+struct cargo_entry cargo_last(const struct cargo *c, const struct journal *log, size_t end, enum cargo_kind kind);
+
+/* Takes the entry's bytes. */
+void cargo_append(struct server *s, const struct cargo_entry *entry);
+
+/* The slot's place in cargo.slots; cargo.count if it has none. */
+unsigned cargo_index(const struct scene *scene, slot_t slot);
+
+slot_t cargo_any_movable(struct scene *scene);
 bool cargo_has_slot(const struct scene *scene, slot_t slot);
 struct counter cargo_get(const struct server *s, slot_t slot);
 void cargo_set(struct server *s, slot_t slot, struct counter value);
+
+/* With regions, an import or a deletion is half done in the log for a while. Otherwise this does nothing. */
+void cargo_set_partial(struct server *s, slot_t slot);
 
 /* Marks are no keys. */
 bool cargo_only_marks(const struct server *s);

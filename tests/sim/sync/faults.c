@@ -254,26 +254,27 @@ static void switch_mode(struct scene *scene, unsigned node)
 static const struct fault {
     void (*strike)(struct scene *scene, unsigned node);
     unsigned weight;
+    bool needs_admin; /* the operator of admin.h may have to repair it, so histories with regions leave it out */
 } kinds[] = {
-    {crash, 10},
-    {freeze, 4},
-    {cut_all_power, 1},
-    {stall_disk, 3},
-    {lose_data, 3},
-    {lose_folder, 2},
-    {isolate, 6},
-    {split, 6},
-    {separate, 4},
-    {block_replication, 5},
-    {close_replication, 3},
-    {fail_over, 5},
-    {force, 5},
-    {take_over, 5},
-    {take_over_from_isolated, 5},
-    {bump_epoch, 2},
-    {change_shard, 2},
-    {remove_node, 2},
-    {switch_mode, 12},
+    {crash, 10, false},
+    {freeze, 4, false},
+    {cut_all_power, 1, false},
+    {stall_disk, 3, false},
+    {lose_data, 3, true},
+    {lose_folder, 2, true},
+    {isolate, 6, false},
+    {split, 6, false},
+    {separate, 4, false},
+    {block_replication, 5, false},
+    {close_replication, 3, false},
+    {fail_over, 5, false},
+    {force, 5, false},
+    {take_over, 5, false},
+    {take_over_from_isolated, 5, false},
+    {bump_epoch, 2, false},
+    {change_shard, 2, true},
+    {remove_node, 2, true},
+    {switch_mode, 12, true},
 };
 enum { KINDS = sizeof kinds / sizeof *kinds };
 _Static_assert((int)KINDS <= (int)FAULT_KINDS_MAX, "a weight for each kind");
@@ -289,6 +290,8 @@ void faults_draw(struct scene *scene, bool new_masters)
             f->weights[i] += kinds[i].weight * FAILOVER_WEIGHT_FACTOR;
         if (scene->grouping.on && kinds[i].strike == lose_folder)
             f->weights[i] *= GROUP_WIPE_FACTOR;
+        if (scene->regions.on && kinds[i].needs_admin)
+            f->weights[i] = 0;
         f->total_weight += f->weights[i];
     }
     f->one_in = 2 + (unsigned)scene_below(scene, 12);

@@ -3,6 +3,7 @@
  */
 #include "history.h"
 
+#include "../regions/episodes.h"
 #include "admin.h"
 #include "base/check.h"
 #include "cluster/failover/failover_state.h"
@@ -43,7 +44,10 @@ static void first_conf(void *context, unsigned node, struct buf *out)
 {
     const struct scene *scene = context;
 
-    layout_conf(&scene->layout, node, out);
+    if (scene->regions.on)
+        regions_first_conf(scene, node, out);
+    else
+        layout_conf(&scene->layout, node, out);
 }
 
 static void configure(void *context, unsigned node, struct cluster_options *options)
@@ -54,14 +58,24 @@ static void configure(void *context, unsigned node, struct cluster_options *opti
 
 static void on_obeyed(void *context, struct sim_node *node, const struct cluster_action *a)
 {
+    struct scene *scene = context;
+
+    if (scene->regions.on)
+        audit_action(server_of(context, node->index), a);
     if (a->type == CLUSTER_PERSIST && a->sync)
         ledger_persisted(context, node->index, a->bytes);
     server_obey(server_of(context, node->index), a);
+    if (scene->regions.on)
+        standby_obey(server_of(context, node->index), a);
 }
 
 static void on_stepped(void *context, struct sim_node *node)
 {
-    cargo_save_ledger(server_of(context, node->index));
+    struct server *s = server_of(context, node->index);
+
+    cargo_save_ledger(s);
+    if (s->scene->regions.on)
+        standby_log_marks(s);
 }
 
 static void on_restarted(void *context, struct sim_node *node)
@@ -167,7 +181,9 @@ static struct scene *scene_new(const struct sync_options *options)
     rng_seed(&scene->rng, options->seed);
     scene->verbose = options->verbose;
     scene->moving = options->moving;
-    if (scene->moving) {
+    for (; scene->moving && scene->cargo.count < CARGO_SLOTS; scene->cargo.movable++)
+        scene->cargo.slots[scene->cargo.count++].number = (slot_t)(CARGO_FIRST + scene->cargo.movable);
+    if (scene->moving || options->regions) {
         observer.stepped = on_stepped;
         observer.restarted = on_restarted;
     }
@@ -176,15 +192,21 @@ static struct scene *scene_new(const struct sync_options *options)
     draw_settings(scene, options->new_masters ? 3 : scene->moving ? 2 : 1);
     if (options->zones)
         zones_draw_shape(scene);
-    if (options->group)
+    if (options->regions)
+        regions_draw_shape(scene, options);
+    else if (options->group)
         grouping_draw(scene, options->sick);
     draw_servers(scene);
-    if (options->group && !options->sick)
+    if (options->regions)
+        regions_draw_data(scene);
+    else if (options->group && !options->sick)
         grouping_draw_data(scene);
     faults_draw(scene, options->new_masters);
     w = draw_world(scene);
     if (options->zones)
         zones_draw_world(scene, &w);
+    if (options->regions)
+        regions_draw_world(scene, &w);
     if (options->sick) {
         outbreak_draw(scene);
         w.planted_bugs = scene->plant.cluster_bugs;
@@ -225,7 +247,9 @@ static void run_for(struct scene *scene, msec_t duration_ms)
         oracle_inspect(scene);
         if (now % FAULTS_TURN_MS == 0 && scene->faults.active)
             faults_turn(scene);
-        if (now % ADMIN_TURN_MS == 0 && !scene->outbreak.checks)
+        if (scene->regions.on)
+            regions_turn(scene);
+        else if (now % ADMIN_TURN_MS == 0 && !scene->outbreak.checks)
             admin_turn(scene);
     }
 }
@@ -396,6 +420,8 @@ struct sync_result sync_history(const struct sync_options *options)
 
     if (options->zones)
         zones_play(scene);
+    else if (options->regions)
+        episodes_play(scene);
     else
         play_and_recover(scene, options, &result);
     if (scene->checker.failed && scene->verbose)

@@ -22,11 +22,15 @@ struct sync_options {
     bool zones;                /* zones are lost one after another, without random faults (zones.h) */
     bool new_masters;          /* the faults aim at masters that have just been promoted (faults.h) */
     bool sick;                 /* nodes fall sick (outbreak.h) */
+    bool regions;              /* a second region stands by (../regions/regions.h) */
+    bool asynchronous;         /* with regions: no shard is synchronous */
     bool verbose;
 };
 
 struct sync_counts {
     unsigned long long faults, replies, terms, promotions, joins, drops, rewinds, moves;
+    unsigned long long copies, joint_copies, refetches, region_promotions, switchovers;
+    long long promotion_ms, switchover_ms; /* the longest ones without faults */
 };
 
 struct sync_result {

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-enum { BEAT_MS = 100, TURN_LATE_MS = 100, PACKETS_PER_TURN_MAX = 4 };
+enum { BEAT_MS = 100, TURN_LATE_MS = 100, PACKETS_PER_TURN_MAX = 4, CHECKPOINT_AGE_MAX = 20 };
 
 static int64_t clock_us(const struct server *s)
 {
@@ -78,7 +78,9 @@ static void on_announce(struct server *s, unsigned replica, const struct packet 
 {
     struct follower *f = &s->p.followers[replica];
     struct sync_event event = {.type = SYNC_EVENT_ANNOUNCE, .member = packet->announce.self, .promise = packet->announce.promise};
-    bool accepted = event.member.copy != 0 ? server_ask(s, event) : takes_unannounced(s, replica), data_lost;
+    bool accepted = region_generations_match(packet->announce.generation, s->p.standby.status.generation) &&
+                    (event.member.copy != 0 ? server_ask(s, event) : takes_unannounced(s, replica));
+    bool data_lost;
 
     if (!server_is_up(s))
         return;
@@ -89,10 +91,17 @@ static void on_announce(struct server *s, unsigned replica, const struct packet 
     }
     close_link(s, replica);
     f->link = packet->link;
+    f->standby = packet->announce.standby;
     f->synchronous = event.member.copy != 0 && s->p.view.leading;
-    if (f->synchronous)
+    if (f->synchronous && !f->standby)
         f->copy_least = sync_peers_connect(&s->p.peers, &event.member, f->link, clock_us(s));
     send_record(s, replica, event.member.copy != 0);
+}
+
+/* As repl_sync_feed_limit. */
+static size_t feed_limit(const struct server *s, const struct follower *f)
+{
+    return f->standby && f->synchronous ? s->p.commit : s->log.size;
 }
 
 static void on_psync(struct server *s, unsigned replica, const struct packet *packet)
@@ -105,9 +114,15 @@ static void on_psync(struct server *s, unsigned replica, const struct packet *pa
         server_send(s, replica, (struct packet){.type = PACKET_CONTINUE, .link = f->link, .slot = s->slot});
         return;
     }
+    if (feed_limit(s, f) == 0 && s->log.size > 0) {
+        close_link(s, replica);
+        return;
+    }
     snapshot = calloc(1, sizeof *snapshot);
     check(snapshot != NULL);
-    f->sent = s->log.size;
+    f->sent = feed_limit(s, f);
+    if (s->scene->regions.on)
+        f->copy_least = f->standby && f->sent > CHECKPOINT_AGE_MAX ? f->sent - CHECKPOINT_AGE_MAX : f->sent;
     if (f->copy_least < f->sent && scene_one_in(s->scene, 2)) /* a checkpoint that was made earlier */
         f->sent -= scene_below(s->scene, f->sent - f->copy_least + 1);
     journal_extend(snapshot, &s->log, f->sent);
@@ -233,10 +248,10 @@ static void feed(struct server *s, unsigned replica)
            shortest_ms = s->scene->lease_ms < s->scene->replica_timeout_ms ? s->scene->lease_ms : s->scene->replica_timeout_ms;
     bool beats = clock - f->beat >= BEAT_MS || clock - f->beat > shortest_ms / 5;
 
-    for (unsigned i = 0; i < PACKETS_PER_TURN_MAX && f->sent < s->log.size; i++) {
+    for (unsigned i = 0; i < PACKETS_PER_TURN_MAX && f->sent < feed_limit(s, f); i++) {
         struct packet packet = {.type = PACKET_WRITES, .link = f->link};
 
-        while (packet.stream.count < PACKET_WRITES_MAX && f->sent < s->log.size)
+        while (packet.stream.count < PACKET_WRITES_MAX && f->sent < feed_limit(s, f))
             packet.stream.writes[packet.stream.count++] = s->log.entries[f->sent++].write;
         server_send(s, replica, packet);
     }

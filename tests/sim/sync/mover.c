@@ -91,12 +91,15 @@ static void on_establish(struct server *s, const struct note *n)
     const struct handover slots = {world_node(s->scene->world, n->from)->id, cluster_my_id(core_of(s)), &n->slot, 1, true};
     slot_t problem;
 
+    if (s->scene->regions.on && s->p.pause_end != 0)
+        return;
     if (job->stage != JOB_NONE || s->p.view.state != SYNC_ON || handover_may_arrive(core_of(s), &slots, &problem) != HANDOVER_FINE ||
         !change(s, (struct ledger_event){.op = LEDGER_ARRIVE, .job = &slots}))
         return;
     *job = (struct mover_job){.stage = JOB_BEGUN, .other = n->from, .slot = n->slot, .until = now_of(s) + 2 * s->scene->node_timeout_ms};
     memcpy(job->name, n->name, sizeof job->name);
     memcpy(job->peer, n->shard, sizeof job->peer);
+    cargo_set_partial(s, n->slot);
     answer_after_commit(s, n->from, NOTE_READY, n->name);
 }
 
@@ -159,18 +162,25 @@ static void release_answers(struct server *s)
 
 /* ---- The source ---- */
 
+bool mover_is_target(const struct server *s, const struct node *n)
+{
+    const struct cluster *core = core_of(s);
+    const bool adds_shard = s->scene->regions.adds_shard && node_voters(core) == s->scene->layout.masters;
+
+    return (node_is_voter(n) || (adds_shard && node_is_master(n) && !node_is_standby(n))) && !node_same_shard(n, core->myself);
+}
+
 static void begin_export(struct server *s)
 {
     struct scene *scene = s->scene;
     const struct cluster *core = core_of(s);
-    const slot_t slot = (slot_t)(CARGO_FIRST + scene_below(scene, CARGO_SLOTS));
+    const slot_t slot = cargo_any_movable(scene);
     const unsigned other = (unsigned)scene_below(scene, scene->layout.nodes);
     const struct node *target = node_find(core, world_node(scene->world, other)->id);
     struct mover_job *job = &s->p.mover.export;
     struct note n;
 
-    if (s->p.view.state != SYNC_ON || core->owner[slot] != core->myself || target == NULL || !node_is_voter(target) ||
-        node_same_shard(target, core->myself))
+    if (s->p.view.state != SYNC_ON || core->owner[slot] != core->myself || target == NULL || !mover_is_target(s, target))
         return;
     *job = (struct mover_job){.stage = JOB_BEGUN, .other = other, .slot = slot, .until = now_of(s) + scene->node_timeout_ms};
     snprintf(job->name, sizeof job->name, "%040u", ++scene->mover.jobs);
@@ -196,7 +206,7 @@ static void export_turn(struct server *s)
 
     if (now_of(s) >= job->until)
         job->stage = JOB_NONE;
-    if (job->stage == JOB_NONE && s->scene->faults.active && scene_one_in(s->scene, BEGIN_ONE_IN))
+    if (job->stage == JOB_NONE && s->scene->faults.active && !s->scene->mover.rests && scene_one_in(s->scene, BEGIN_ONE_IN))
         begin_export(s);
     if (job->stage != JOB_LEAVING || !(is_settled(s) || scene_has_bug(s->scene, SERVER_BUG_FINISH_EARLY)))
         return;
@@ -224,7 +234,8 @@ static void ask_about_a_move(struct server *s)
 {
     const struct ledger *l = ledger_of(core_of(s));
     const struct ledger_move *move = l != NULL && l->move_count > 0 ? &l->moves[scene_below(s->scene, l->move_count)] : NULL;
-    const char *id = move != NULL ? ledger_peer_master(core_of(s), move->peer, (unsigned)scene_below(s->scene, SCENE_NODES_MAX)) : NULL;
+    const char *id =
+        move != NULL ? ledger_peer_master(core_of(s), move->peer, (unsigned)scene_below(s->scene, SCENE_REGION_NODES_MAX)) : NULL;
     const int to = id != NULL ? scene_node_named(s->scene, id) : NOBODY;
     struct note n;
 

@@ -28,6 +28,7 @@ struct mover {
     struct note notes[MOVER_NOTES_MAX];
     unsigned note_count;
     unsigned jobs;
+    bool rests; /* no move begins */
 };
 
 struct mover_job {
@@ -45,6 +46,11 @@ struct mover_process {
     struct note answers[MOVER_ANSWERS_MAX];
     unsigned answer_count;
 };
+
+struct node;
+
+/* Whether this master may offer a slot to that node of its table. */
+bool mover_is_target(const struct server *s, const struct node *n);
 
 /* Every turn of a running server. */
 void mover_turn(struct server *s);

@@ -171,7 +171,7 @@ static void check_start(struct scene *scene, const struct server *s, const struc
     for (unsigned i = 0; i < scene->layout.nodes; i++) {
         const struct cluster *core = world_is_running(scene->world, i) ? world_node(scene->world, i)->core : NULL;
 
-        if (core == NULL || i == s->index || !core->repl_whole || core->myself->master == NULL ||
+        if (core == NULL || i == s->index || !core->repl_whole || node_is_standby(core->myself) || core->myself->master == NULL ||
             strcmp(core->myself->shard_id, record->shard) != 0 || node_find(master, core->myself->id) == NULL)
             continue;
         if (core->sync->own == NULL || core->sync->own->record.origin != record->origin)
@@ -217,6 +217,8 @@ void oracle_record(struct scene *scene, unsigned node, const struct sync_record 
 {
     struct version end = version_of(record);
 
+    if (scene->regions.on)
+        audit_record(scene, node, record);
     if (scene->grouping.on)
         grouping_on_record(scene, node, record);
     if (record->mark != SYNC_OFF || list_has(&scene->oracle.ends, end, is_same))
@@ -259,6 +261,8 @@ static void check_leases(struct scene *scene, const struct server *s)
     for (unsigned i = 0; i < scene->layout.nodes; i++) {
         const struct sync_view *other = &scene->servers[i].p.view;
 
+        if (scene->servers[i].p.standby.status.generation != s->p.standby.status.generation)
+            continue; /* both regions may serve until they meet */
         if (other->term > s->p.view.term && other->record.origin == s->p.view.record.origin && master_holds_leases(s))
             checker_fail(&scene->checker, "stale reads at risk: node %u holds all its leases, but node %u has won a later term", s->index,
                          i);

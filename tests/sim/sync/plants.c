@@ -4,6 +4,9 @@
 #include "plants.h"
 
 #include "cluster/group/group.h"
+#include "cluster/region/holder.h"
+#include "cluster/region/promotion.h"
+#include "cluster/region/region.h"
 #include "cluster/sync/sync.h"
 
 #include <string.h>
@@ -55,6 +58,16 @@ static const struct plant plants[] = {
     {"empty_members", .group_bugs = GROUP_BUG_EMPTY_MEMBERS},
     {"wiped_stays", .group_bugs = GROUP_BUG_WIPED_STAYS},
     {"listed_only", .group_bugs = GROUP_BUG_LISTED_ONLY},
+    {"old_generation_counts", .region_bugs = REGION_BUG_OLD_GENERATION_COUNTS},
+    {"standby_stands", .region_bugs = REGION_BUG_STANDBY_STANDS},
+    {"surplus_kept", .region_bugs = REGION_BUG_SURPLUS_KEPT},
+    {"no_catch_up", .region_bugs = REGION_BUG_NO_CATCH_UP},
+    {"promise_forgotten", .region_bugs = REGION_BUG_PROMISE_FORGOTTEN},
+    {"oldest_copy", .region_bugs = REGION_BUG_OLDEST_COPY},
+    {"no_wait", .region_bugs = HOLDER_BUG_NO_WAIT},
+    {"early_gain", .region_bugs = HOLDER_BUG_EARLY_GAIN},
+    {"late_release", .region_bugs = HOLDER_BUG_LATE_RELEASE},
+    {"no_refetch", .region_bugs = HOLDER_BUG_NO_REFETCH},
 };
 
 const struct plant *plant_named(const char *name)

@@ -33,6 +33,7 @@ struct plant {
     unsigned group_bugs; /* GROUP_BUG_*; only with --group */
     enum server_bug server_bug;
     unsigned core_bugs;
+    unsigned region_bugs;  /* REGION_BUG_* and HOLDER_BUG_*; only with --regions */
     unsigned cluster_bugs; /* CLUSTER_BUG_*; only with --sick */
 };
 

@@ -31,6 +31,7 @@ void replica_disconnect(struct server *s)
     packet_fini(&(struct packet){.snapshot = u->snapshot});
     *u = (struct uplink){.heard = now, .retry_at = now + (msec_t)scene_below(s->scene, RETRY_MAX_MS)};
     server_drop_held(s);
+    standby_end_link(s);
     s->p.report_due = true;
 }
 
@@ -79,7 +80,9 @@ static void on_record(struct server *s, const struct sync_record *record)
         u->term = record != NULL && record->mark != SYNC_OFF ? record->term : 0;
         u->muted = s->p.view.promise > promise && s->p.view.promise > u->term; /* it may have stood in the same step */
         oracle_stream(s->scene, s->index, u->term, promise);
-        send_up(s, (struct packet){.type = PACKET_PSYNC, .position = s->log.size, .history = journal_history(&s->log, s->log.size)});
+        send_up(s, (struct packet){.type = PACKET_PSYNC,
+                                   .position = s->standby.needs_copy ? 0 : s->log.size,
+                                   .history = journal_history(&s->log, s->log.size)});
     }
 }
 
@@ -97,19 +100,27 @@ static void on_snapshot(struct server *s, struct packet *packet)
     s->p.report_due = true;
 }
 
-static void install_snapshot(struct server *s)
+void replica_replace_log(struct server *s, struct journal **snapshot)
 {
-    struct uplink *u = &s->p.uplink;
     struct journal old = s->log;
 
-    scene_log(s->scene, s->index, "replaces its log of %zu writes with %zu of node %d", old.size, u->snapshot->size, s->p.master);
-    s->scene->counts.rewinds += !journal_contains(u->snapshot, &old);
-    s->log = *u->snapshot;
-    s->log.synced = s->log.size;
-    s->p.syncing = 0;
-    *u->snapshot = old;
-    packet_fini(&(struct packet){.snapshot = u->snapshot});
-    u->snapshot = NULL;
+    scene_log(s->scene, s->index, "replaces its log of %zu writes with %zu of node %d", old.size, (*snapshot)->size, s->p.master);
+    s->scene->counts.rewinds += !journal_contains(*snapshot, &old);
+    s->scene->counts.copies += s->p.standby.status.standby;
+    s->log = **snapshot;
+    s->history = 0;
+    s->standby.needs_copy = false;
+    server_sync(s);
+    **snapshot = old;
+    packet_fini(&(struct packet){.snapshot = *snapshot});
+    *snapshot = NULL;
+}
+
+static void install_snapshot(struct server *s)
+{
+    if (s->p.standby.status.standby && !standby_may_switch(s))
+        return;
+    replica_replace_log(s, &s->p.uplink.snapshot);
     begin_streaming(s);
 }
 
@@ -129,9 +140,19 @@ static void grant_lease(struct server *s, msec_t beat)
 static void on_commit(struct server *s, const struct packet *packet)
 {
     s->p.commit = packet->position;
-    if (!s->p.uplink.muted && s->p.uplink.term != 0 && !s->no_failover)
+    if (!s->p.uplink.muted && s->p.uplink.term != 0 && !s->no_failover && !s->p.view.standby)
         grant_lease(s, packet->beat);
     replica_acknowledge(s);
+}
+
+static void on_write(struct server *s, struct journal_write write)
+{
+    if (s->scene->regions.on) {
+        journal_append(&s->p.standby.received, write);
+    } else {
+        cargo_receive(s, write);
+        journal_append(&s->log, write);
+    }
 }
 
 void replica_receive(struct server *s, unsigned from, struct packet *packet)
@@ -156,10 +177,8 @@ void replica_receive(struct server *s, unsigned from, struct packet *packet)
         on_snapshot(s, packet);
         break;
     case PACKET_WRITES:
-        for (unsigned i = 0; i < packet->stream.count; i++) {
-            cargo_receive(s, packet->stream.writes[i]);
-            journal_append(&s->log, packet->stream.writes[i]);
-        }
+        for (unsigned i = 0; i < packet->stream.count; i++)
+            on_write(s, packet->stream.writes[i]);
         break;
     case PACKET_COMMIT:
         on_commit(s, packet);
@@ -181,7 +200,8 @@ static void announce(struct server *s)
     u->announced = s->p.view.state != SYNC_OFF || s->p.was_refused ? s->p.view.self : (struct sync_member){0};
     s->p.was_refused = false;
     u->heard = world_now(s->scene->world);
-    send_up(s, (struct packet){.type = PACKET_ANNOUNCE, .announce = {u->announced, s->p.view.promise}});
+    send_up(s, (struct packet){.type = PACKET_ANNOUNCE,
+                               .announce = {u->announced, s->p.view.promise, s->p.standby.status.generation, s->p.standby.status.standby}});
 }
 
 void replica_turn(struct server *s)
@@ -191,7 +211,7 @@ void replica_turn(struct server *s)
     msec_t now = world_now(s->scene->world);
 
     if (u->state == UPLINK_DOWN) {
-        if (now >= u->retry_at && !p->view.standing && p->master != (int)s->index)
+        if (now >= u->retry_at && !p->view.standing && p->master != (int)s->index && standby_may_connect(s))
             announce(s);
     } else if (now - u->heard > LINK_TIMEOUT_MS || (u->muted && !p->view.standing) || must_announce_again(s)) {
         replica_disconnect(s);

@@ -55,7 +55,7 @@ static char digit_of(const struct scene *scene, const char *id)
 {
     int node = scene_node_named(scene, id);
 
-    return node == NOBODY ? '?' : (char)('0' + node);
+    return node == NOBODY ? '?' : "0123456789abcdef"[node];
 }
 
 void scene_describe(const struct scene *scene, const struct sync_record *record, char out[SCENE_TEXT_MAX])

@@ -6,6 +6,7 @@
 
 #include "../checker.h"
 #include "../layout.h"
+#include "../regions/regions.h"
 #include "faults.h"
 #include "grouping.h"
 #include "history.h"
@@ -45,6 +46,7 @@ struct scene {
     struct cargo cargo;
     struct mover mover;
     struct zones zones;
+    struct regions regions;
     bool blackout; /* the crashes that happen now are power cuts */
 
     uint32_t writes, histories; /* the last ids that were given out */

@@ -13,6 +13,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+struct cluster *server_core(const struct server *s)
+{
+    return world_node(s->scene->world, s->index)->core;
+}
+
 bool server_is_up(const struct server *s)
 {
     return world_node(s->scene->world, s->index)->core != NULL;
@@ -78,6 +83,8 @@ void server_configure(struct server *s, struct cluster_options *options)
     options->config.allow_reads_when_down = scene->reads_when_down;
     if (scene->patience_ms != 0)
         outbreak_configure(scene, s->index, &options->config);
+    if (scene->regions.on)
+        regions_configure(s, options);
     s->p.config = options->config;
     s->p.master = NOBODY;
 }
@@ -85,12 +92,14 @@ void server_configure(struct server *s, struct cluster_options *options)
 static void end_process(struct server *s)
 {
     packet_fini(&(struct packet){.snapshot = s->p.uplink.snapshot});
+    standby_end_process(s);
     s->p = (struct process){.master = NOBODY};
 }
 
 void server_fini(struct server *s)
 {
     end_process(s);
+    standby_wipe(s);
     journal_fini(&s->log);
     buf_free(&s->ledger_file);
 }
@@ -317,6 +326,12 @@ static void clients_turn(struct server *s)
 
 /* ---- The turn ---- */
 
+void server_sync(struct server *s)
+{
+    s->log.synced = s->log.size;
+    s->p.syncing = 0;
+}
+
 static void disk_turn(struct server *s)
 {
     struct process *p = &s->p;
@@ -367,9 +382,13 @@ void server_turn(struct server *s)
     sickness_turn(s);
     if (server_is_up(s) && !world_is_running(s->scene->world, s->index))
         return;
-    if (server_is_up(s)) /* first, so that a process that was frozen meets its clients before it hears any news */
+    if (server_is_up(s) && s->scene->regions.on)
+        traffic_turn(s);
+    else if (server_is_up(s)) /* first, so that a process that was frozen meets its clients before it hears any news */
         clients_turn(s);
     receive_turn(s);
+    if (server_is_up(s) && s->scene->regions.on)
+        standby_turn(s);
     if (!server_is_up(s) || server_waits_for_disk(s))
         return;
     disk_turn(s);

@@ -7,6 +7,7 @@
 #ifndef CAIRN_TESTS_SIM_SYNC_SERVER_H
 #define CAIRN_TESTS_SIM_SYNC_SERVER_H
 
+#include "../regions/standby.h"
 #include "cluster/sync/sync.h"
 #include "mover.h"
 #include "oracle.h"
@@ -22,6 +23,7 @@ struct scene;
 struct follower {
     unsigned link;     /* 0: closed */
     bool synchronous;  /* the replica has announced itself in the present term */
+    bool standby;      /* it is in the other region */
     bool online;       /* it has acknowledged on this link, and gets the stream */
     size_t copy_least; /* a snapshot must reach this position */
     size_t sent, commit_sent;
@@ -53,6 +55,7 @@ struct process {
     bool report_due;
     bool fenced;
     struct watchdog watchdog;
+    struct standby_process standby;
     bool dropped_due; /* CLUSTER_EVENT_DROPPED */
 
     size_t commit;
@@ -88,6 +91,7 @@ struct server {
     /* On disk. */
     struct journal log;
     struct buf ledger_file; /* cargo.h; empty: there is none */
+    struct standby_disk standby;
     uint64_t copy_id;
     uint32_t history;                   /* in which this node may go on writing; 0: it must begin a new one */
     slot_t slot;                        /* of all keys in the log: the first one of their shard */
@@ -122,6 +126,10 @@ void server_empty(struct server *s);
 /* Sends the core an event. False if it answers with an error, or if the node crashes before the answer. */
 bool server_ask(struct server *s, struct sync_event event);
 
+/* Makes the whole log durable at once. */
+void server_sync(struct server *s);
+
+struct cluster *server_core(const struct server *s); /* NULL: the node is down */
 bool server_is_up(const struct server *s);
 bool server_waits_for_disk(const struct server *s); /* in the middle of a step; its core takes no event meanwhile */
 msec_t server_clock(const struct server *s);
@@ -151,5 +159,8 @@ void replica_receive(struct server *s, unsigned from, struct packet *packet);
 void replica_turn(struct server *s);
 void replica_acknowledge(struct server *s);
 void replica_disconnect(struct server *s);
+
+/* Replaces the log with a snapshot in one durable step. Frees the snapshot and clears the pointer. */
+void replica_replace_log(struct server *s, struct journal **snapshot);
 
 #endif

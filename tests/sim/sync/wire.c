@@ -51,7 +51,7 @@ void wire_send(struct wire *w, struct world *world, unsigned from, unsigned to, 
 
     if (c->end == c->capacity)
         make_space(c);
-    packet.arrival = world_now(world) + network_delay(world_network(world));
+    packet.arrival = world_now(world) + network_delay_between(world_network(world), from, to);
     c->packets[c->end++] = packet;
     w->waiting[to] |= 1u << from;
 }

@@ -11,7 +11,7 @@
 #include "cluster/model/syncset.h"
 #include "journal.h"
 
-enum { SCENE_NODES_MAX = 10, PACKET_WRITES_MAX = 6 };
+enum { SCENE_NODES_MAX = 14, SCENE_REGION_NODES_MAX = 10, PACKET_WRITES_MAX = 6 };
 
 enum packet_type {
     /* From a replica. */
@@ -39,7 +39,8 @@ struct packet {
     union {
         struct {
             struct sync_member self;
-            uint64_t promise;
+            uint64_t promise, generation;
+            bool standby;
         } announce;
         struct {
             unsigned count;

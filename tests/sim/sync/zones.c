@@ -295,7 +295,7 @@ void zones_draw_shape(struct scene *scene)
     bool is_random = story->masters == 0;
 
     l->masters = l->owners = is_random ? 1 + (unsigned)scene_below(scene, SCENE_SHARDS_MAX) : story->masters;
-    l->nodes = is_random ? SCENE_NODES_MAX - (unsigned)scene_below(scene, SCENE_NODES_MAX - l->masters) : story->nodes;
+    l->nodes = is_random ? SCENE_REGION_NODES_MAX - (unsigned)scene_below(scene, SCENE_REGION_NODES_MAX - l->masters) : story->nodes;
     l->unassigned = SLOTS - FEW_SLOTS;
     if (l->nodes > 5 * l->masters)
         l->nodes = 3 * l->masters;
