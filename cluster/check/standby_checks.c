@@ -93,9 +93,27 @@ void check_standby_copy(struct inspection *in, const struct inspected *n)
 
 /* ---- After a promotion ---- */
 
+static bool has_just_two_zones(const struct inspection *in)
+{
+    const struct inspected *first = NULL, *second = NULL;
+
+    for (const struct inspected *n = in->nodes; n < in->end; n++) {
+        if (!n->seen->row.is_standby || !n->seen->answered)
+            continue;
+        first = first != NULL ? first : n;
+        if (inspected_share_zone(first, n))
+            continue;
+        second = second != NULL ? second : n;
+        if (!inspected_share_zone(second, n))
+            return false;
+    }
+    return second != NULL;
+}
+
 void check_standby_majority(struct inspection *in)
 {
     static const struct advice few = {FINDING_WARNING, "Start, replace or remove the standby nodes that are down."};
+    static const struct advice third = {FINDING_WARNING, "Spread the standby nodes over three zones with `cairn-cluster replace`."};
     size_t answered = 0;
 
     for (const struct inspected *n = in->nodes; n < in->end; n++)
@@ -103,6 +121,8 @@ void check_standby_majority(struct inspection *in)
     if (2 * answered <= in->standby_count)
         inspection_report(in, NULL, few, "A promotion needs a majority of the %zu standby nodes, and %zu of them answered.",
                           in->standby_count, answered);
+    else if (has_just_two_zones(in))
+        inspection_report(in, NULL, third, "The standby runs in only two zones or on two machines, so one loss could take its majority.");
 }
 
 /* An asynchronous shard fails over by the votes of the masters, whose number is the same in both regions. */

@@ -36,17 +36,65 @@ static bool is_orphan(const struct draft *d, const struct draft_node *n)
            d->inventory->nodes[master].master == master;
 }
 
-/* New nodes may have chosen shards by themselves, and do not always choose evenly. */
-static void even_out(struct draft *d, struct draft_node *n)
+static bool is_movable(const struct draft_node *n)
 {
-    struct draft_shard *best = NULL;
+    return n->target != NULL && n->wish->joins && n->wish->shard_of == INVENTORY_NONE;
+}
 
-    EACH_SHARD (s, d)
-        if (s->placed_count + 1 < n->target->placed_count && safety_fits(n, s->bytes) &&
-            (best == NULL || s->placed_count < best->placed_count))
-            best = s;
+/* How much less the node would share zones and machines in that shard. */
+static int gain_of(const struct draft_node *n, const struct draft_shard *s)
+{
+    return (int)matching_overlap(n->target, n) - (int)matching_overlap(s, n);
+}
+
+/* New nodes may have chosen shards by themselves, without regard to numbers and zones. This and the next function correct one choice. */
+static bool even_out(struct draft *d)
+{
+    struct draft_node *best = NULL;
+    struct draft_shard *target = NULL;
+
+    EACH_NODE (n, d) {
+        EACH_SHARD (s, d) {
+            if (is_movable(n) && s->placed_count + 1 < n->target->placed_count && safety_fits(n, s->bytes) &&
+                (best == NULL || gain_of(n, s) > gain_of(best, target))) {
+                best = n;
+                target = s;
+            }
+        }
+    }
     if (best != NULL)
-        matching_place(n, best);
+        matching_place(best, target);
+    return best != NULL;
+}
+
+/* It begins an exchange between two shards of the same size, which even_out completes. */
+static bool separate(struct draft *d, struct draft_node *n)
+{
+    struct draft_shard *home = n->target;
+
+    EACH_NODE (other, d) {
+        int gain;
+
+        if (!is_movable(other) || other->target == home || other->target->placed_count != home->placed_count ||
+            !safety_fits(n, other->target->bytes) || !safety_fits(other, home->bytes))
+            continue;
+        gain = gain_of(n, other->target);
+        matching_place(n, other->target);
+        if (gain + gain_of(other, home) > 0)
+            return true;
+        matching_place(n, home);
+    }
+    return false;
+}
+
+static bool improve(struct draft *d)
+{
+    if (even_out(d))
+        return true;
+    EACH_NODE (n, d)
+        if (is_movable(n) && matching_overlap(n->target, n) > 0 && separate(d, n))
+            return true;
+    return false;
 }
 
 /* A spare would go to such a shard by itself, but it might do so only after the job has ended. */
@@ -79,14 +127,9 @@ static void place(struct draft *d)
         n->is_free = is_unplaced && n->target == NULL;
     }
     matching_fill(d);
-    EACH_NODE (n, d) {
-        if (n->target == NULL || !n->wish->joins)
-            continue;
-        if (n->wish->shard_of == INVENTORY_NONE)
-            even_out(d, n);
-        else if (draft_wished_shard(d, n) != NULL && n->target->placed_count > 1)
+    EACH_NODE (n, d)
+        if (n->target != NULL && n->target->placed_count > 1 && draft_wished_shard(d, n) != NULL)
             matching_place(n, draft_wished_shard(d, n));
-    }
     EACH_SHARD (s, d)
         if (s->placed_count == 0)
             cover(d, s);
@@ -189,7 +232,7 @@ static bool change(struct draft *d, const struct plan_step *active)
         if (s->master->departs)
             return false;
     place(d);
-    return replicate(d) || (newcomers_are_complete(d) && remove_node(d));
+    return replicate(d) || (newcomers_are_complete(d) && (improve(d) ? replicate(d) : remove_node(d)));
 }
 
 void standby_plan(const struct inventory *inventory, const struct plan_goal *goal, struct plan_step *step)

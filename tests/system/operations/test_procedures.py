@@ -184,10 +184,12 @@ def _() -> None:
         site.configure(*PROCEDURES["prepare"], each=west)
         site.follow(*PROCEDURES["standby"], each=west)
         site.follow(*PROCEDURES["drill"])
-        site.run("cairn-cluster verify 10.0.0.11:6379 | grep -c '^  replica'", "9")
+        site.run("set -o pipefail; cairn-cluster verify 10.0.0.11:6379 | grep -c '^  replica'", "9")
         for number in east:
             site.machines[number].fail()
-        for name in ("disaster", "way back", "remove standby"):
+        site.follow(*PROCEDURES["disaster"])
+        site.run("cairn-cluster add 10.0.0.11:6379 10.0.0.11:6379", "...")      # Any job spreads the masters, without the usual delay.
+        for name in ("way back", "remove standby"):
             site.follow(*PROCEDURES[name])
         check_keys(site)
         site.run("redis-cli -c -h 10.0.0.1 --raw GET disaster | tail -1", "survived")

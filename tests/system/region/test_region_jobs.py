@@ -4,13 +4,14 @@ import json
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from harness.certificates import certificate, cli_words
 from harness.cluster_tool import run, tool
 from harness.in_sync import PATIENT_MS
 from harness.regions import RegionCluster, RegionNode, wait_for_no
 from harness.remote_shell import RemoteShell
 from harness.runner import equal, skip, test, true
 from harness.seeded import expect_keys, expect_state, write_keys
-from harness.server import must, subject_is_redis, temporary_folder, wait_until
+from harness.server import free_port, must, subject_is_redis, temporary_folder, wait_until
 from harness.wide_link import WideLink
 
 
@@ -33,6 +34,8 @@ def machines(**options: Any) -> Iterator[Callable[[str, int], list[RegionNode]]]
             for node in nodes:
                 if "group_name" in options:
                     node.options.update(group_nodes=addresses(nodes), group_bootstrap="yes" if region == "east" else "no")
+                if "tls_cluster" in options:
+                    node.options["tls_port"] = free_port()
                 stack.enter_context(node)
             return nodes
         yield start
@@ -50,6 +53,18 @@ def expect_checks(node: RegionNode, **wanted: str) -> dict[str, Any]:
         return "" if wanted.items() <= report.get("checks", {}).items() else str(report)
     wait_for_no(difference, f"check reports {wanted}")
     return report
+
+
+def promote(*words: str) -> str:
+    """On a busy machine, a node may answer too late for one attempt."""
+    printed = []
+
+    def refusal() -> str:
+        done = run("promote", *words)
+        printed.append(done.stdout)
+        return f"status {done.returncode}: {done.stderr}" if done.returncode != 0 else ""
+    wait_for_no(refusal, "the promotion succeeds")
+    return "".join(printed)
 
 
 def restart(nodes: Sequence[RegionNode], *words: str, status: int = 0) -> list[str]:
@@ -143,8 +158,24 @@ def _() -> None:
 
         for node in east:
             node.kill()
-        says(tool("promote", west[0].address), "data until")
+        says(promote(west[0].address), "data until")
         equal(must(next(node for node in west if node.state()["role"] == "master"), "GETDEL", "key"), b"value")
-        says(tool("promote", west[1].address), "is active already")
+        says(promote(west[0].address), "is active already")
         tool("remove", west[0].address, "--region", "east")
         expect_checks(west[0], nodes="ok", copies="ok", standby="not_applicable")
+
+
+@test("over TLS, check finds two active regions, and jobs refuse to start from the older one", seconds=600)
+def _() -> None:
+    tls = certificate(tls_cluster="yes", tls_replication="yes")
+    with machines(cluster=True, **tls) as start:
+        east, west, login = start("east", 1)[0], start("west", 1)[0], cli_words(tls)
+        tool("create", east.listed_address, west.listed_address, "--copies", 1, "--shards", 1, *login)
+        east.kill()
+        says(promote(west.listed_address, *login), f"  {west.listed_address}  16384 slots  data until ")
+        with open(east.configuration_file(), "a") as f:
+            f.write("tls-cluster no\n")         # The bus no longer connects the regions, but the tool reaches both.
+        old = east.start().listed_address
+        for seed in (old, west.listed_address):
+            says(tool("check", seed, *login, status=1), "CRITICAL standby: Both regions are active. The region east is the older one")
+        says(tool("remove", old, "--region", "west", *login, status=1), "does not know yet that the region west is active")

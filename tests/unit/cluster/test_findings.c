@@ -97,7 +97,8 @@ static const struct {
     const char *standby;
     struct scene scene;
 } standby_scenes[] = {
-    {"xy", {"", "", "4 nodes, no findings."}},
+    {"xyz", {"", "", "5 nodes, no findings."}},
+    {"xyx", {"", "", "only two zones"}},
     {"xy", {"region_lag_seconds:0.2", "", "  10.0.0.1:6379  lag 0.2 s  standby 10.0.0.3:6379, 10.0.0.4:6379\n"}},
     {"xy", {"region_lag_seconds:-1", "region_lag_seconds:61", "WARNING standby: The shard's standby is more than 60 s behind."}},
     {"-", {"", "", "The shard has no standby copy, so"}},

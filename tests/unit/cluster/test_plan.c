@@ -328,6 +328,27 @@ START_TEST(adding__continues_after_an_interruption_and_moves_slots_only_to_the_n
 }
 END_TEST
 
+START_TEST(standby__ends_even_and_in_separate_zones_whichever_shards_its_nodes_have_chosen)
+{
+    enum { SHARDS = 3, NODES = 6, CHOICES = 4096, STRIDE = 13 }; /* each node has one of the shards, or none */
+
+    for (unsigned choice = 0; choice < CHOICES; choice += STRIDE) {
+        unsigned copies[SHARDS + NODES] = {0};
+
+        sketch(PLAN_JOB_CHANGE, "A B C x*+ y*+ z*+ y*+ z*+ x*+");
+        for (unsigned i = SHARDS, rest = choice; i < cluster.count; i++, rest /= SHARDS + 1) {
+            cluster.nodes[i].is_member = true;
+            cluster.nodes[i].master = rest % (SHARDS + 1) < SHARDS ? rest % (SHARDS + 1) : i;
+        }
+        EXPECT_DONE();
+        expect_separate_zones();
+        for (size_t i = SHARDS; i < cluster.count; i++)
+            copies[cluster.nodes[i].master]++;
+        ck_assert_msg(copies[0] == 2 && copies[1] == 2 && copies[2] == 2, "choice %u: %s", choice, story);
+    }
+}
+END_TEST
+
 START_TEST(plan__creates_shrinks_and_grows_a_cluster_of_1000_nodes)
 {
     char text[3 * INVENTORY_MEMBERS_MAX + 1];
@@ -373,6 +394,7 @@ int main(void)
     tcase_add_test(tests, rebalance__evens_out_both_bytes_and_slots);
     tcase_add_test(tests, rebalance__leaves_a_small_imbalance_alone);
     tcase_add_test(tests, adding__continues_after_an_interruption_and_moves_slots_only_to_the_new_shard);
+    tcase_add_test(tests, standby__ends_even_and_in_separate_zones_whichever_shards_its_nodes_have_chosen);
     tcase_add_test(tests, plan__creates_shrinks_and_grows_a_cluster_of_1000_nodes);
     return suite_run("plan", tests);
 }
