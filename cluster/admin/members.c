@@ -55,7 +55,7 @@ static bool follows(const struct operation *op, const struct node_table *view)
 }
 
 struct copy_watch {
-    struct waiter copying, connecting;
+    struct waiter copying, holding, connecting;
     bool was_copying;
     unsigned failures;
 };
@@ -69,6 +69,10 @@ static enum err pause_for_copy(const struct operation *op, struct slice info, st
 
     w->failures += w->was_copying && !is_copying;
     w->was_copying = is_copying;
+    if (info_text_number(info, "region_waiting_slots") > 0) { /* no timeout on the nodes ends this */
+        waiter_extend(&w->connecting);
+        return waiter_pause(&w->holding, "%s keeps its old slots until another standby node has them", ADDRESS_OF(op->node));
+    }
     if (is_copying) {
         w->copying.done_bytes = info_text_number(info, "master_sync_read_bytes");
         w->copying.total_bytes = info_text_number(info, "master_sync_total_bytes");
@@ -85,11 +89,12 @@ static enum err pause_for_copy(const struct operation *op, struct slice info, st
 
 enum err operation_await_copy(const struct operation *op)
 {
-    struct copy_watch w = {.copying = {.admin = op->admin}, .connecting = {.admin = op->admin, .patience_ms = LINK_DOWN_MS}};
+    struct copy_watch w = {
+        .copying = {.admin = op->admin}, .holding = {.admin = op->admin}, .connecting = {.admin = op->admin, .patience_ms = LINK_DOWN_MS}};
     struct answer info = {0};
     enum err e;
 
-    while ((e = operation_info(op, op->node, "replication", &info)) == OK &&
+    while ((e = operation_info(op, op->node, op->node->row.is_standby ? "default" : "replication", &info)) == OK &&
            info_text_is(buf_slice(&info.text), "master_link_status", "down"))
         if ((e = pause_for_copy(op, buf_slice(&info.text), &w)) != OK)
             break;
