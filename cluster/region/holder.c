@@ -228,6 +228,7 @@ static void keep_note(struct cluster *c, struct node *sender, link_t link, const
         sender->holdings = xcalloc(1, sizeof *sender->holdings);
     if (stamp_compare(holdings_newest(&note->held), holdings_newest(&sender->holdings->note.held)) > 0)
         sender->holdings->advanced_at = c->now;
+    state_of(c)->waiters_due |= state_of(c)->is_reported && note->id != sender->holdings->note.id;
     sender->holdings->note = *note;
     sender->holdings->link = link;
     sender->holdings->heard_at = c->now;
@@ -253,6 +254,7 @@ static void send_note(struct cluster *c, const struct node *to)
 
     st->note.clock = st->clock;
     st->note.consent = to->holdings != NULL && st->verdict.verdict != RELEASE_GO ? to->holdings->note.withdrawal : 0;
+    st->note.seen = to->holdings != NULL ? to->holdings->note.id : 0;
     release_note_print(&st->note, &text);
     (void)message_send_region(c, to->out, REGION_MESSAGE_HOLDINGS, buf_slice(&text));
     buf_free(&text);

@@ -2,13 +2,13 @@
  * release.c - when a standby node may give up slots, and the text of its announcements.
  *
  * (1) A node gives up a slot, or lowers its stamp, only if another node holds it with a greater stamp. So the greatest stamp of a slot
- *     never leaves the region, however old the announcements are.
+ *     never leaves the region, however old the announcements are. wins_ties has the one exception.
  * (2) Prepared copies count as held for each other if all of them can switch that way. The first node to switch saves their ids, and
  *     that obliges the others.
  * (3) A prepared copy is discarded only after every other node has seen the withdrawal, and none has named the copy as a partner.
  * (4) Nodes that wait for each other's future cannot go on. Those from whose shard a slot is needed take a new copy.
  *
- *     clock withdrawal consent wait id held next [partner ...]
+ *     clock withdrawal consent seen wait id held next [partner ...]
  */
 #include "cluster/region/release.h"
 
@@ -35,6 +35,15 @@ static void select_waiting(const struct release_region *r, enum release_wait lea
         chosen[i] = wait_of(r, i) >= least;
 }
 
+/*
+ * Two copies of a shard stop at the same mark, and one of them may have to fetch the shard that they wait for. An equal stamp is enough
+ * for that if its holder has seen this wait while it had no copy waiting itself. To do the same, it would need a still later answer.
+ */
+static bool wins_ties(const struct release_note *holder, const struct release_note *waiter)
+{
+    return waiter->wait >= RELEASE_RECEIVED && holder->wait < RELEASE_RECEIVED && holder->seen != 0 && holder->seen == waiter->id;
+}
+
 /* Rule 1. Finds the slots that a waiting node cannot give up, if the copies of the nodes in `switching` (may be NULL) count as held. */
 static bool find_needed(const struct release_region *r, size_t who, const bool *switching, uint8_t out[SLOT_BYTES])
 {
@@ -47,7 +56,7 @@ static bool find_needed(const struct release_region *r, size_t who, const bool *
         if (i == who || n->note == NULL)
             continue;
         if (!n->is_damaged)
-            is_left = holdings_subtract(&rest, &n->note->held, false);
+            is_left = holdings_subtract(&rest, &n->note->held, who == 0 && wins_ties(n->note, r->nodes[0].note));
         if (switching != NULL && switching[i])
             is_left = holdings_subtract(&rest, &n->note->next, false);
     }
@@ -224,8 +233,8 @@ void release_decide(const struct release_region *region, struct release_decision
 
 void release_note_print(const struct release_note *note, struct buf *out)
 {
-    buf_append_format(out, "%llu %llu %llu %d %llu ", (unsigned long long)note->clock, (unsigned long long)note->withdrawal,
-                      (unsigned long long)note->consent, (int)note->wait, (unsigned long long)note->id);
+    buf_append_format(out, "%llu %llu %llu %llu %d %llu ", (unsigned long long)note->clock, (unsigned long long)note->withdrawal,
+                      (unsigned long long)note->consent, (unsigned long long)note->seen, (int)note->wait, (unsigned long long)note->id);
     holdings_print(&note->held, out);
     buf_append_byte(out, ' ');
     holdings_print(&note->next, out);
@@ -236,7 +245,7 @@ void release_note_print(const struct release_note *note, struct buf *out)
 bool release_note_parse(struct slice text, struct release_note *out)
 {
     uint64_t wait = 0;
-    uint64_t *const numbers[] = {&out->clock, &out->withdrawal, &out->consent, &wait, &out->id};
+    uint64_t *const numbers[] = {&out->clock, &out->withdrawal, &out->consent, &out->seen, &wait, &out->id};
 
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         if (!num_parse_u64(holdings_cut(&text, ' '), numbers[i]))

@@ -42,6 +42,7 @@ struct release_note {
     uint64_t clock;      /* the greatest that the sender knows in this generation */
     uint64_t withdrawal; /* not 0: the sender wants to discard its prepared copy, so nobody may begin to rely on it */
     uint64_t consent;    /* the recipient's withdrawal that the sender has seen */
+    uint64_t seen;       /* likewise the id of the recipient's wait */
 };
 
 void release_note_print(const struct release_note *note, struct buf *out);

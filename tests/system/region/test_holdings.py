@@ -143,6 +143,22 @@ def _() -> None:
         equal([has_key(streaming, HIGH), has_key(late, LOW), held(streaming), held(late)], [True, True, HALF, HALF], "the exchange")
 
 
+@test("one of two standby copies fetches a new shard for which both wait, and gives its slot back when the shard is emptied", seconds=300)
+def _() -> None:
+    with RegionCluster(shards=1, copies=2, **STEADY) as r:
+        old, new = r.east[0], r.new_node("east").start()
+        must(old, "SET", LOW, "old")
+        wait_held(r.west, [SLOTS, SLOTS])
+        must(old, "CLUSTER", "MEET", new.host, new.port)
+        wait_until(lambda: new.state().get("cluster_state") == "ok", 60, "the new master has joined")
+        move(LOW, old, new)
+        wait_until(lambda: sorted(map(held, r.west)) == [1, SLOTS - 1], 90, "each shard has a copy")
+        true(has_key(r.standby_of(new), LOW), "the key is in the new shard's copy")
+        move(LOW, new, old)
+        wait_until(lambda: sorted(map(held, r.west)) in ([0, SLOTS], [SLOTS, SLOTS]), 90, "the slot is back")
+        true(has_key(r.standby_of(old), LOW), "the key is in the old shard's copy")
+
+
 def crash_in_exchange(r: RegionCluster, trigger: pathlib.Path, sync: int) -> bool:
     """The two standby nodes exchange their shards, and the first is killed at that sync. False if it has finished before.
 

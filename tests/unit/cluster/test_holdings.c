@@ -91,6 +91,19 @@ START_TEST(change__keeps_more_leaving_slots_than_there_are_parts)
 }
 END_TEST
 
+START_TEST(copy__switches_at_once_when_a_stream_with_equal_stamps_has_seen_it_wait)
+{
+    const struct release_note mover = {.held = parsed("1.5.5=0-9"), .wait = RELEASE_RECEIVED, .id = 7, .next = parsed("1.9.9=5-9")};
+    const struct release_note stayer = {
+        .held = mover.held, .wait = RELEASE_STREAM, .id = 8, .next = parsed("1.6.6=0-4"), .seen = _i ? 7 : 0};
+    const struct release_node nodes[] = {{.note = &mover}, {.note = &stayer}};
+    struct release_decision decision;
+
+    release_decide(&(struct release_region){.nodes = nodes, .count = 2}, &decision);
+    ck_assert_int_eq(decision.verdict, _i ? RELEASE_GO : RELEASE_WAIT);
+}
+END_TEST
+
 /* ---- A master ---- */
 
 struct master {
@@ -227,7 +240,7 @@ START_TEST(master__overtakes_the_clocks_of_its_predecessor_and_of_its_peers_but_
     ahead = m.last.parts[0].stamp.clock += HOUR_MS;
     ck_assert(mark_later(&m) && clock_of(&m, OURS) > ahead);
     ahead += HOUR_MS;
-    snprintf(note, sizeof note, "%llu 0 0 0 0 0.0.0= 0.0.0=", (unsigned long long)ahead);
+    snprintf(note, sizeof note, "%llu 0 0 0 0 0 0.0.0= 0.0.0=", (unsigned long long)ahead);
     holder_on_message(m.l.core, lab_node(&m.l, m.other), m.other->in, slice_str(note));
     ck_assert(mark_later(&m) && clock_of(&m, OURS) > ahead && holdings_newest(&m.last).unix_ms == m.l.now);
     lab_close(&m.l);
@@ -242,6 +255,7 @@ int main(void)
     tcase_add_test(tests, text__fits_its_limit_however_scattered_the_slots_are);
     tcase_add_test(tests, change__gives_up_a_slot_that_vanishes_or_whose_stamp_falls);
     tcase_add_test(tests, change__keeps_more_leaving_slots_than_there_are_parts);
+    tcase_add_loop_test(tests, copy__switches_at_once_when_a_stream_with_equal_stamps_has_seen_it_wait, 0, 2);
     tcase_add_test(tests, master__marks_an_arriving_slot_in_the_step_of_its_claim);
     tcase_add_test(tests, master__keeps_the_stamp_of_a_leaving_slot_until_it_stays);
     tcase_add_loop_test(tests, master__marks_only_the_loss_of_a_slot_during_a_pause_with_or_without_keys, 0, 2);

@@ -27,20 +27,23 @@ static const struct scenario {
     {"a move whose gain a failover loses", {{"1--", "---", "9--"}, {"-1-", "-9-"}}},
     {"an exchange, and a third slot that goes there and back", {{"1-1", "-3-", "-99"}, {"-1-", "2-2", "9--"}}},
     {"two copies of one shard, of which one moves to another", {{"1--", "-9-"}, {"1--", "2--", "9--"}}},
+    {"two copies of one shard, of which one fetches a new shard", {{"11-", "-9-"}, {"11-", "2--", "9--"}}},
     {"three shards that pass their slots around", {{"1--", "--9"}, {"-1-", "9--"}, {"--1", "-9-"}}},
 };
 
 enum { SCENARIOS = sizeof scenarios / sizeof *scenarios };
 
-enum mistake { NO_MISTAKE, CRASH_LOSES_PREPARED, PARTNERS_NOT_SAVED, CONSENT_WHILE_SWITCHING, NEVER_WAITS, NEVER_OVERDUE };
+static const struct scenario desertion = {"both copies of a shard move to others", {{"1--", "-9-"}, {"1--", "--9"}}};
+
+enum mistake { NO_MISTAKE, CRASH_LOSES_PREPARED, PARTNERS_NOT_SAVED, CONSENT_WHILE_SWITCHING, ALWAYS_SEEN, NEVER_WAITS, NEVER_OVERDUE };
 
 /* Ids and withdrawals are never reused, so it only matters whether one is still its owner's present one. */
 enum number { ABSENT, PRESENT, OLD };
 
 struct note {
     uint8_t at, next, wait;
-    uint8_t id, withdrawal, consent; /* enum number */
-    uint8_t partners;                /* bits of the nodes whose present id is listed */
+    uint8_t id, withdrawal, consent, seen; /* enum number */
+    uint8_t partners;                      /* bits of the nodes whose present id is listed */
 };
 
 struct outcome {
@@ -75,7 +78,7 @@ struct numbering {
 struct model {
     const struct scenario *scenario;
     enum mistake mistake;
-    bool streams; /* three nodes take only copies, which keeps the number of states small */
+    bool streams; /* three nodes take only copies and break no ties, which keeps the number of states small */
     uint8_t count, last[NODES];
     struct numbering states, questions;
     struct buf edges, outcomes;
@@ -142,6 +145,7 @@ static struct outcome compute(const struct model *m, const struct question *q)
         note->id = real_number(from->id, k);
         note->withdrawal = real_number(from->withdrawal, k);
         note->consent = real_number(from->consent, q->who);
+        note->seen = real_number(m->mistake == ALWAYS_SEEN ? PRESENT : from->seen, q->who);
         note->partners.count = 0;
         for (unsigned p = 0; p < m->count; p++)
             if (bit_get(&from->partners, p))
@@ -214,6 +218,7 @@ static void end_wait(struct state *s, unsigned i)
     s->notes[i][i] = (struct note){.at = s->notes[i][i].at, .partners = s->notes[i][i].partners};
     s->pending[i] = (struct outcome){0};
     for (unsigned k = 0; k < NODES; k++) {
+        s->notes[i][k].seen = ABSENT;
         if (s->notes[k][i].id == PRESENT)
             s->notes[k][i].id = OLD;
         s->pending[k].partners &= (uint8_t) ~(1u << i);
@@ -222,9 +227,10 @@ static void end_wait(struct state *s, unsigned i)
     }
 }
 
-static struct state receive(struct state s, unsigned i, enum release_wait wait, unsigned position)
+static struct state receive(const struct model *m, struct state s, unsigned i, enum release_wait wait, unsigned position)
 {
     s.notes[i][i].wait = (uint8_t)wait;
+    s.notes[i][i].id = m->streams && wait == RELEASE_RECEIVED ? PRESENT : ABSENT;
     s.notes[i][i].next = (uint8_t)position;
     s.needs_copy[i] = false;
     return s;
@@ -238,6 +244,7 @@ static struct state announce(const struct model *m, struct state s, unsigned i, 
         if (k == i || k == missed)
             continue;
         s.notes[k][i] = s.notes[i][i];
+        s.notes[k][i].seen = m->streams && s.notes[i][k].id == PRESENT ? PRESENT : ABSENT;
         s.notes[k][i].consent = consents && s.notes[i][k].withdrawal == PRESENT ? PRESENT : ABSENT;
     }
     return s;
@@ -299,9 +306,9 @@ static void try_steps(struct model *m, struct state s, uint8_t i)
         const bool needs_copy = s.needs_copy[i] || !m->streams;
 
         if (!needs_copy)
-            reach(m, receive(s, i, RELEASE_STREAM, own->at + 1u), MASTER);
+            reach(m, receive(m, s, i, RELEASE_STREAM, own->at + 1u), MASTER);
         for (unsigned position = own->at + 1u; position <= m->last[i]; position++)
-            reach(m, receive(s, i, RELEASE_RECEIVED, position), needs_copy && position == m->last[i] ? MASTER : FAULT);
+            reach(m, receive(m, s, i, RELEASE_RECEIVED, position), needs_copy && position == m->last[i] ? MASTER : FAULT);
     }
 }
 
@@ -370,9 +377,16 @@ START_TEST(release__never_loses_the_newest_copy_and_never_deadlocks)
 }
 END_TEST
 
+START_TEST(release__makes_the_last_of_two_equal_copies_wait_for_ever)
+{
+    ck_assert_str_eq(explore(&desertion, NO_MISTAKE), "deadlock");
+}
+END_TEST
+
 START_TEST(model__finds_each_planted_mistake)
 {
-    const struct scenario *scenario = &scenarios[_i == PARTNERS_NOT_SAVED || _i == CONSENT_WHILE_SWITCHING ? SCENARIOS - 1 : 0];
+    const bool needs_three = _i == PARTNERS_NOT_SAVED || _i == CONSENT_WHILE_SWITCHING;
+    const struct scenario *scenario = _i == ALWAYS_SEEN ? &desertion : &scenarios[needs_three ? SCENARIOS - 1 : 0];
 
     ck_assert_str_eq(explore(scenario, (enum mistake)_i), _i == NEVER_OVERDUE ? "deadlock" : "loss");
 }
@@ -384,6 +398,7 @@ int main(void)
 
     tcase_set_timeout(tests, 600);
     tcase_add_loop_test(tests, release__never_loses_the_newest_copy_and_never_deadlocks, 0, SCENARIOS);
+    tcase_add_test(tests, release__makes_the_last_of_two_equal_copies_wait_for_ever);
     tcase_add_loop_test(tests, model__finds_each_planted_mistake, CRASH_LOSES_PREPARED, NEVER_OVERDUE + 1);
     return suite_run("release model", tests);
 }
