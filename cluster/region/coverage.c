@@ -4,6 +4,7 @@
  * (1) Each node decides alone. All order the free nodes and the uncovered shards in the same way, and the n-th node takes the n-th shard.
  * (2) The last complete standby copy of a shard with slots never moves.
  * (3) A former master with keys joins no other shard by itself, because its writes may exist nowhere else.
+ * (4) A surplus copy gives up its data and never moves back, so it leaves the standby nodes of another shard time to restart.
  */
 #include "cluster/region/coverage.h"
 
@@ -16,6 +17,7 @@
 
 enum {
     SETTLE_MS = 2000, /* a move must be due for so long, in case this node's view is about to change */
+    RETURN_MS = 5 * 60 * 1000,
     REVIEW_TICKS = 5,
 };
 
@@ -175,6 +177,17 @@ static void move(struct cluster *c, struct node *master, const char *reason)
     c->region->move_at = 0;
 }
 
+/* Rule 4. */
+static msec_t extra_delay_ms(const struct cluster *c, const struct node *uncovered)
+{
+    if (c->myself->master == NULL || !node_is_voter(c->myself->master))
+        return 0;
+    for (size_t i = 1; i < c->node_count; i++)
+        if (node_same_region(c->nodes[i], c->myself) && !is_up(c, c->nodes[i]) && node_same_shard(c->nodes[i], uncovered))
+            return RETURN_MS;
+    return 0;
+}
+
 /* A former master that has been emptied, or has been given slots, is an ordinary master again. */
 static void review_displacement(struct cluster *c)
 {
@@ -204,6 +217,6 @@ void coverage_tick(struct cluster *c)
         r->move_at = 0;
     else if (r->move_at == 0)
         r->move_at = c->now + SETTLE_MS;
-    else if (c->now >= r->move_at)
+    else if (c->now >= r->move_at + extra_delay_ms(c, master))
         move(c, master, "its shard has the fewest copies in this region");
 }

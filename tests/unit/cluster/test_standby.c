@@ -221,6 +221,8 @@ START_TEST(standby__a_spare_moves_before_a_surplus_copy_and_the_last_copy_stays)
     world_lose(s.world, WEST + 2, WORLD_KILLED);
     world_lose(s.world, WEST_EXTRA, WORLD_KILLED);
     sites_run(&s, 2 * (msec_t)SITES_SETTLE_MS);
+    ck_assert(sites_follows(&s, WEST, EAST) && sites_follows(&s, WEST_OTHER, EAST)); /* the others may only be restarting */
+    sites_run(&s, (msec_t)5 * 60 * 1000);
     ck_assert(sites_follows(&s, WEST, EAST) != sites_follows(&s, WEST_OTHER, EAST));
 }
 END_TEST
