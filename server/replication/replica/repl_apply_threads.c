@@ -378,6 +378,8 @@ size_t repl_lanes_finish(struct repl_lanes *l)
         struct lane *lane = &l->lanes[wave->plans[i].slot % l->count];
 
         (void)txn_wave_append(owner, lane->applier.x.txn, lane->appended++);
+        if (wave->times_after[i] != 0)
+            wal_set_origin_time(l->repl->wal, wave->times_after[i]);
     }
     progress_set(&l->appended, l->waves);
     for (size_t i = 0; i < l->count; i++)

@@ -35,6 +35,7 @@ struct wave {
     const struct plan *plans; /* all are single */
     size_t count;             /* at most WAVE_COMMANDS_MAX */
     unsigned db;
+    const msec_t *times_after; /* for each request, the master's time of the frames that follow it; 0: unchanged */
 };
 
 /* Whether handing it over is worth it: enough commands, and not nearly all of one lane. */

@@ -37,6 +37,7 @@ struct ahead {
     struct resp_words words;
     struct resp_request requests[WAVE_COMMANDS_MAX];
     struct plan plans[WAVE_COMMANDS_MAX];
+    msec_t times_after[WAVE_COMMANDS_MAX]; /* as in struct wave */
     size_t count, next;
     size_t alone; /* up to here this thread applies them, one by one */
 };
@@ -94,6 +95,41 @@ static enum err parse_at(struct stream *st, struct resp_parser *parser, size_t a
     return OK;
 }
 
+/* Reads REPL_LOG_TIME. ERR_NOT_FOUND: the request is something else. */
+static enum err time_parse(const struct slice *argv, size_t argc, msec_t *time_ms)
+{
+    if (argc < 3 || !slice_is(argv[0], "replconf") || !slice_is(argv[1], REPL_LOG_TIME))
+        return ERR_NOT_FOUND;
+    if (!num_parse_i64(argv[2], time_ms) || *time_ms < 0)
+        return err_set(ERR_PROTOCOL, "the master sent a malformed time of its log");
+    return OK;
+}
+
+/*
+ * A time that follows a command about one slot is consumed with that command: it counts in `used`, but not in `raw`. As a request of its
+ * own it would end a wave in every millisecond of the master's log.
+ */
+static void plan_ahead(struct stream *st, struct ahead *a)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < a->count; i++) {
+        const struct resp_request q = a->requests[i];
+        const struct slice *argv = a->words.words + q.first;
+        msec_t time_ms;
+
+        execute_plan(&st->a.x, argv, q.argc, &a->plans[kept]);
+        if (!a->plans[kept].single && kept > 0 && a->plans[kept - 1].single && time_parse(argv, q.argc, &time_ms) == OK && time_ms != 0) {
+            a->requests[kept - 1].used += q.used;
+            a->times_after[kept - 1] = time_ms;
+        } else {
+            a->requests[kept] = q;
+            a->times_after[kept++] = 0;
+        }
+    }
+    a->count = kept;
+}
+
 /* Parses what is whole from a place of the buffer on, as many requests as are applied together. */
 static enum err parse_ahead(struct stream *st, struct ahead *a, size_t at)
 {
@@ -109,8 +145,7 @@ static enum err parse_ahead(struct stream *st, struct ahead *a, size_t at)
         at += q->used;
         a->count++;
     }
-    for (size_t i = 0; i < a->count; i++) /* the list of words does not move any more */
-        execute_plan(&st->a.x, a->words.words + a->requests[i].first, a->requests[i].argc, &a->plans[i]);
+    plan_ahead(st, a); /* the list of words does not move any more */
     if (e == ERR_PROTOCOL && (a->count > 0 || a == st->coming))
         resp_rewind(&st->parser); /* it is met again when what is in front of it is applied */
     return a->count > 0 ? OK : e != OK ? e : ERR_AGAIN;
@@ -175,6 +210,7 @@ static struct wave wave_at_front(const struct stream *st, size_t *bytes)
     struct wave wave = {.words = a->words.words, .requests = a->requests + a->next, .plans = a->plans + a->next, .db = st->a.db};
     size_t most = txn_wave_commands_max(st->a.x.txn);
 
+    wave.times_after = a->times_after + a->next;
     *bytes = 0;
     while (a->next + wave.count < a->count && wave.count < most && *bytes <= WAVE_BYTES_MAX &&
            fits_wave(&wave.requests[wave.count], &wave.plans[wave.count]))
@@ -241,10 +277,7 @@ static enum err time_message(struct repl *r, const struct slice *argv, size_t ar
 {
     msec_t time_ms;
 
-    if (argc < 3 || !slice_is(argv[0], "replconf") || !slice_is(argv[1], REPL_LOG_TIME))
-        return ERR_NOT_FOUND;
-    if (!num_parse_i64(argv[2], &time_ms) || time_ms < 0)
-        return err_set(ERR_PROTOCOL, "the master sent a malformed time of its log");
+    TRY(time_parse(argv, argc, &time_ms));
     wal_set_origin_time(r->wal, time_ms);
     return OK;
 }
@@ -300,6 +333,8 @@ static enum err step(struct stream *st)
         st->scanned = 0;
     } else {
         applier_one(&st->a, a->words.words + q->first, q->argc, q->raw, plan);
+        if (a->times_after[a->next - 1] != 0)
+            wal_set_origin_time(st->repl->wal, a->times_after[a->next - 1]);
     }
     w->in_at = end;
     return OK;

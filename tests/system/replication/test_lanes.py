@@ -5,6 +5,7 @@ import time
 
 from harness.features import needs
 from harness.replicas import Writer, follow, offset, same_data, wait_caught_up, wait_linked
+from harness.resp import plain
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import Server, subject_is_redis
@@ -120,3 +121,43 @@ def _():
             follow(replica, primary)
             same_data(replica, primary)
         wait_caught_up(replica, primary)
+
+
+def logged_times(server: Server, start: int, count: int) -> list[int]:
+    """The times of the next SET commands in the log after that offset."""
+    with server.dial() as c:
+        c.must("REPLCONF", "capa", "cairn-log-time")
+        c.must("PSYNC", server.info("replication")["master_replid"], start + 1)
+        times: list[int] = []
+        time_ms = 0
+        while len(times) < count:
+            words = plain(c.read())
+            if words[:2] == [b"REPLCONF", b"cairn-log-time"]:
+                time_ms = int(words[2])
+            elif words[0].upper() == b"SET":
+                times.append(time_ms)
+        return times
+
+
+@test("a backlog of writes from different milliseconds is applied by several threads, and each write keeps its time")
+def _() -> None:
+    needs("replication")
+    if subject_is_redis():
+        return
+    with Server() as primary, Server(repl_apply_threads="4") as many, Server(repl_apply_threads="1") as one, primary.connect() as c:
+        for replica in (many, one):
+            follow(replica, primary)
+        c.must("SET", "first", "v")
+        for replica in (many, one):
+            wait_caught_up(replica, primary)
+            replica.process.send_signal(signal.SIGSTOP)
+        start = offset(primary)
+        for i in range(200):
+            c.must("SET", f"key:{i}", "v")
+            time.sleep(0.001)
+        times = logged_times(primary, start, 200)
+        for replica in (many, one):
+            replica.process.send_signal(signal.SIGCONT)
+            wait_caught_up(replica, primary)
+            equal(logged_times(replica, start, 200), times)
+        true(apply_info(many)["waves"] > 0, "the apply threads were used")
