@@ -4,6 +4,7 @@
  * (1) The log is held from before the position, so whoever has the files can go on from there.
  * (2) One is taken at a time; who comes meanwhile gets the same.
  * (3) One that lies far behind the log's end is not given to a newcomer: it would have the more to catch up.
+ * (4) Each attempt of a standby node may take a new one. Those that it leaves behind must use up neither the holds of the log nor the disk.
  */
 #include "server/replication/master/full_sync_checkpoint.h"
 
@@ -23,7 +24,7 @@
 #include "server/replication/state/repl_holdings.h"
 #include "server/script/library.h"
 
-enum { BEHIND_MAX = 64 << 20 };
+enum { BEHIND_MAX = 64 << 20, LEFT_BY_STANDBY_MAX = 4 };
 
 struct helds {
     struct repl *repl;
@@ -195,13 +196,20 @@ enum err held_get(struct helds *all, const struct copy_place *known, lsn_t least
     return e;
 }
 
-void held_put(struct helds *all, struct held *h)
+void held_put(struct helds *all, struct held *h, bool by_standby)
 {
     pthread_mutex_lock(&all->lock);
     check(h->users > 0);
+    h->served_local |= !by_standby;
     if (--h->users == 0)
         h->unused_ms = clock_steady_ms();
     pthread_mutex_unlock(&all->lock);
+}
+
+/* Rule 4, for an unused checkpoint. *kept counts the newer ones that standby nodes have left. */
+static bool is_affordable(struct repl *r, const struct held *h, unsigned *kept)
+{
+    return h->served_local || (wal_space_affords(r->wal, wal_tail(r->wal) - h->lsn) && ++*kept <= LEFT_BY_STANDBY_MAX);
 }
 
 void helds_tick(struct helds *all, msec_t now_ms)
@@ -209,12 +217,13 @@ void helds_tick(struct helds *all, msec_t now_ms)
     struct held *gone = NULL;
     bool low = wal_space_low(all->repl->wal);
     msec_t hold_ms = atomic_load(&all->repl->settings.copy_hold_ms);
+    unsigned kept = 0;
 
     pthread_mutex_lock(&all->lock);
     for (struct held **at = &all->first; *at != NULL;) {
         struct held *h = *at;
 
-        if (h->users > 0 || (!low && now_ms - h->unused_ms < hold_ms && is_usable(all->repl, h))) {
+        if (h->users > 0 || (!low && now_ms - h->unused_ms < hold_ms && is_usable(all->repl, h) && is_affordable(all->repl, h, &kept))) {
             at = &h->next;
             continue;
         }

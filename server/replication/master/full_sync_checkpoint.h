@@ -36,6 +36,7 @@ struct held { /* constant but for `withdrawn` and the last group */
     struct held *next;
     unsigned users;
     msec_t unused_ms;
+    bool served_local; /* a replica that is not a standby node has used it */
 };
 
 struct helds;
@@ -47,7 +48,7 @@ void helds_close(struct helds *all);      /* and removes all. Nobody uses one */
  * ERR_INVALID: the data cannot be copied by files; ERR_NO_SPACE: the disk is nearly full. Every get needs a put.
  */
 enum err held_get(struct helds *all, const struct copy_place *known, lsn_t least, struct held **out) WARN_UNUSED;
-void held_put(struct helds *all, struct held *h);
+void held_put(struct helds *all, struct held *h, bool by_standby);
 /* Drops what is unused for too long, of another history, or in the way on a full disk. */
 void helds_tick(struct helds *all, msec_t now_ms);
 void helds_figures(struct helds *all, size_t *count, uint64_t *bytes);

@@ -247,7 +247,7 @@ static enum err take_checkpoint(struct job *j, const struct copy_place *told)
         libraries_announce(j->repl->node);
     if (j->replica->capa_libraries || j->held->libraries.size == 0 || !node_is_replica(j->repl->node))
         return OK;
-    held_put(j->repl->master->ship.helds, j->held);
+    held_put(j->repl->master->ship.helds, j->held, j->replica->standby);
     return err_set(ERR_INVALID, "an older version takes function libraries from another replica only in an RDB file");
 }
 
@@ -278,7 +278,7 @@ static void job_run(void *context)
             linger(j);
         if (repl_standby_costs_too_much(r, p, j->held->lsn)) /* otherwise the replica would resume it, and go on holding the log */
             atomic_store(&j->held->withdrawn, true);
-        held_put(j->repl->master->ship.helds, j->held);
+        held_put(j->repl->master->ship.helds, j->held, j->replica->standby);
     }
     sending_ends(j);
     pthread_mutex_lock(&r->list.lock);

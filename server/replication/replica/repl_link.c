@@ -335,9 +335,11 @@ static bool is_repetition(struct repl *r)
            strncmp(r->replica->link_error, err_text(), sizeof r->replica->link_error - 1) == 0; /* nobody else writes it now */
 }
 
-static void one_link(struct repl *r, const char *host, int port, unsigned generation)
+/* Returns whether the link has ended during a full sync or a rewind. */
+static bool one_link(struct repl *r, const char *host, int port, unsigned generation)
 {
     struct repl_wire w = {.repl = r, .generation = generation, .owner = &wire_owner, .net.fd = -1};
+    bool was_copying;
     enum err e;
 
     atomic_store(&r->link.state, REPL_LINK_CONNECTING);
@@ -349,6 +351,7 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
         e = repl_wire_connect(&w, r->node, host, port);
     if (e == OK)
         e = talk(&w);
+    was_copying = repl_link_state(r) == REPL_LINK_SYNC;
     if (!is_repetition(r))
         log_event(e == ERR_CLOSED ? LOG_NOTICE : LOG_WARNING, "primary_link_ended address=%s:%d reason=\"%s\"", host, port, err_text());
     pthread_mutex_lock(&r->link.lock);
@@ -359,6 +362,7 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
     pthread_mutex_unlock(&r->link.lock);
     repl_wire_close(&w);
     slot_imports_fini(&r->replica->imports);
+    return was_copying;
 }
 
 static void pause_ms(struct repl *r, unsigned generation, msec_t ms)
@@ -390,7 +394,7 @@ static void link_run(void *context)
     while (!repl_is_stopping(r)) {
         char host[REPL_HOST_MAX];
         unsigned generation;
-        bool is_master, was_up;
+        bool is_master, was_copying, was_up;
         int port;
 
         pthread_mutex_lock(&r->link.lock);
@@ -415,7 +419,7 @@ static void link_run(void *context)
             eager_tries = atomic_load(&r->synchronous) ? EAGER_TRIES : 0;
         }
         last = generation;
-        one_link(r, host, port, generation);
+        was_copying = one_link(r, host, port, generation);
         pthread_mutex_lock(&r->link.lock);
         r->replica->link_busy = false;
         pthread_cond_broadcast(&r->replica->link_idle);
@@ -423,7 +427,9 @@ static void link_run(void *context)
         if (was_up)
             tries = 0;
         pthread_mutex_unlock(&r->link.lock);
-        if (eager_tries > 0 && retry_ms(r) < RETRY_MS) {
+        if (was_copying && r->replica->link_region.standby && retry_ms(r) < RETRY_MS) {
+            pause_ms(r, generation, RETRY_MS); /* no commit waits for this node, and each attempt costs the master a snapshot */
+        } else if (eager_tries > 0 && retry_ms(r) < RETRY_MS) {
             eager_tries--;
             pause_ms(r, generation, RETRY_EAGER_MS);
         } else {
