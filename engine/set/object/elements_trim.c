@@ -3,6 +3,8 @@
  *
  * (1) A pass looks at each element about once. It is made in short steps, because the slot is locked during each.
  * (2) A pass keeps the regions that it began with, or no page would become empty.
+ * (3) Eviction by region takes all of a small, complete collection or nothing. If one element were missing, the next command that reads
+ *     all of them would need the store anyway, and the others would only take up memory.
  */
 #include "engine/set/object/elements.h"
 
@@ -11,6 +13,7 @@
 
 enum {
     STEP_SEGMENTS = 16,
+    SMALL_BYTES = 64 << 10,
     STEP_ROWS = 2048, /* of a stream: about as many elements */
 };
 
@@ -59,8 +62,10 @@ void elements_trim_all(struct elements *e)
     }
     elements_order_drop(e);
     trim_windows(e, VICTIMS_ALL);
-    for (uint32_t i = 0; i < e->segment_count; i++)
+    for (uint32_t i = 0; i < e->segment_count; i++) {
         trim_segment(e, &e->segments[i], VICTIMS_ALL);
+        elements_shrink(e, &e->segments[i]);
+    }
 }
 
 /* Returns how many segments it has passed. */
@@ -90,6 +95,15 @@ static bool order_keeps_members(struct elements *e, size_t order_max)
     return false;
 }
 
+static bool has_victim(const struct elements *e)
+{
+    for (const struct segment *s = e->segments; s < e->segments + e->segment_count; s++)
+        for (uint32_t i = 0; i < s->capacity; i++)
+            if (s->cells[i] != 0 && element_is_given_up(e, element_of_cell(s->cells[i]), VICTIMS_OF_PASS))
+                return true;
+    return false;
+}
+
 bool elements_trim_step(struct elements *e, uint64_t choice, size_t enough, size_t order_max)
 {
     struct elements_pass *pass = &e->pass;
@@ -98,7 +112,16 @@ bool elements_trim_step(struct elements *e, uint64_t choice, size_t enough, size
     if (pass->left == 0 || (pass->choice == BY_CLOCK) != (choice == BY_CLOCK)) {
         pass->choice = choice;
         pass->left = e->ordered ? e->order->count : e->segment_count;
-        trim_windows(e, VICTIMS_OF_PASS);
+        if (choice == BY_CLOCK)
+            trim_windows(e, VICTIMS_OF_PASS);
+        else if (region_is_chosen(e->windows, choice)) /* these passes are too frequent to tell which windows are unused */
+            trim_windows(e, VICTIMS_ALL);
+    }
+    if (choice != BY_CLOCK && e->complete && !e->ordered && e->bytes <= SMALL_BYTES) {
+        if (has_victim(e))
+            elements_trim_all(e);
+        pass->left = 0;
+        return true;
     }
     if (order_keeps_members(e, order_max))
         pass->left = 0;

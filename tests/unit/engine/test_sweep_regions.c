@@ -7,6 +7,8 @@
 
 #include "base/clock.h"
 #include "engine/set/cache/cache.h"
+#include "engine/set/object/elements.h"
+#include "engine/set/object/region.h"
 #include "engine/type/hash/hash.h"
 
 #include <stdio.h>
@@ -193,6 +195,28 @@ START_TEST(sweep__takes_the_unused_fields_of_a_hash_that_is_in_use)
 }
 END_TEST
 
+START_TEST(sweep__by_region_takes_all_of_a_small_collection_or_nothing)
+{
+    enum { MEMBERS = 8 };
+    const uint64_t step = UINT64_C(0x9e3779b97f4a7c16); /* even, so that every choice is odd */
+    struct elements *e = elements_new(OBJ_SET, true), *spacing = elements_new(OBJ_SET, true);
+
+    for (uint32_t i = 0; i < MEMBERS * REGION_BYTES / sizeof(struct element); i++) {
+        struct elements *owner = i % (REGION_BYTES / sizeof(struct element)) == 0 ? e : spacing;
+
+        (void)elements_remember(owner, (uint32_t)(i * step >> 32), slice_of(&i, sizeof i), (struct slice){0});
+    }
+    for (uint64_t choice = 1 + step, count = e->count; e->count == count; choice += step) {
+        ck_assert(e->complete);
+        ck_assert(elements_trim_step(e, choice, SIZE_MAX, 0));
+    }
+    ck_assert_uint_eq(e->count, 0);
+    ck_assert(!e->complete);
+    elements_drop(e);
+    elements_drop(spacing);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -202,6 +226,7 @@ int main(void)
     tcase_add_test(tests, sweep__by_region_frees_about_as_many_pages_as_it_evicts);
     tcase_add_loop_test(tests, sweep__by_region_frees_the_pages_of_one_hash_and_of_several, 0, 2);
     tcase_add_test(tests, sweep__by_region_evicts_large_values_too);
+    tcase_add_test(tests, sweep__by_region_takes_all_of_a_small_collection_or_nothing);
     tcase_add_test(tests, sweep__takes_the_unused_fields_of_a_hash_that_is_in_use);
     return suite_run("sweep_regions", tests);
 }
