@@ -25,7 +25,7 @@ static enum commit_mode mode_of(const struct repl_sync *s)
 {
     if (s->view.state == SYNC_OFF)
         return COMMIT_OFF;
-    if (s->is_replica && s->view.standby) /* it is sent only committed writes, so its reads need not wait for the master */
+    if (s->is_replica && s->view.standby && !s->was_active) /* it has only committed writes, so its reads need no master */
         return COMMIT_OFF;
     if (s->is_replica)
         return s->stream_term != 0 ? COMMIT_REPLICA : COMMIT_REPLICA_DOWN;
@@ -71,8 +71,11 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view)
     /* Held replies survive the end of a term only if this master itself has turned the mode off, and not its successor. */
     if (new_term && !view->turned_off && commit_gate_mode(s->gate) == COMMIT_MASTER)
         commit_gate_set_mode(s->gate, COMMIT_NO_TERM);
-    if (view->standby && !s->view.standby) /* what is held now may never be committed */
-        commit_gate_end_term(s->gate);
+    if (view->standby && !s->view.standby && !turned) {
+        s->was_active = true;
+        s->stream_term = 0;
+        commit_gate_end_term(s->gate); /* the new region may lack even what is committed */
+    }
     if (new_term) {
         sync_peers_begin_term(&s->peers, wal_tail(r->wal));
         s->stalled = false;

@@ -64,6 +64,7 @@ struct repl_sync {
     /* On a replica */
     struct sync_offer offer;
     uint64_t stream_term; /* of the synchronous stream that is being applied; 0: none */
+    bool was_active;      /* this standby node has had no stream since it became one, so it may have writes that are lost */
     int64_t lease_end_us;
     char lease_to[SYNC_ID_SIZE + 1];
     int64_t other_lease_end_us; /* of the leases that were granted to other nodes than lease_to, or before the start */

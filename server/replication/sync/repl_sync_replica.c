@@ -136,6 +136,7 @@ static void set_stream_term(struct repl_sync *s, uint64_t term)
 {
     pthread_mutex_lock(&s->lock);
     s->stream_term = term;
+    s->was_active &= term == 0;
     repl_sync_set_mode(s);
     pthread_mutex_unlock(&s->lock);
 }

@@ -9,7 +9,7 @@ import redis
 from harness.group import NAME, UNREACHABLE
 from harness.in_sync import ask, field, wait_field, wait_in_sync
 from harness.node import node_command
-from harness.regions import RegionCluster, RegionGroup, RegionNode, wait_for_no
+from harness.regions import SLOTS, RegionCluster, RegionGroup, RegionNode, Regions, wait_for_no
 from harness.runner import equal, test, true
 from harness.server import must, wait_until
 
@@ -23,7 +23,7 @@ def wait_complete(r: RegionGroup) -> RegionNode:
     wait_for_no(lambda: "".join(node.state()["group_waiting_for"] for node in r.nodes if node.is_running), "the group is complete")
     master = r.masters()[0]
     wait_in_sync(master, *r.followers(master, r.active))
-    equal(field(master, "sync_witnesses"), "3")
+    wait_field(master, "sync_witnesses", 3)
     return master
 
 
@@ -32,6 +32,12 @@ def wait_value(node: RegionNode, key: str, value: bytes | None) -> None:
         with node.connect() as c:
             return bool(c.pipeline([("READONLY",), ("GET", key)])[1][1] == value)
     wait_until(shows_it, 60, f"{key} is {value!r} on {node.address}")
+
+
+def wait_promotable(r: Regions) -> None:
+    r.wait_caught_up()
+    wait_until(lambda: all(node.state()["region_held_slots"] == str(SLOTS) for node in r.standby if not node.witness), 60,
+               "the standby holds all slots")
 
 
 def switch_over(r: RegionGroup, master: RegionNode) -> None:
@@ -100,7 +106,7 @@ def _() -> None:
             equal(must(master, "GET", "last"), b"acknowledged")
             check_only_the_active_region_is_offered(r)
 
-            r.wait_caught_up()
+            wait_promotable(r)
             r.kill(r.active)
             r.promote()
             wait_for_writes(wait_complete(r))
@@ -108,16 +114,23 @@ def _() -> None:
 
 # ---- A disaster ----
 
+def refuses_reads(node: RegionNode) -> bool:
+    with contextlib.suppress(*UNREACHABLE):     # A master closes its clients when it is demoted.
+        return ask(node, "GET", "key").startswith("-MASTERDOWN") and "AUTH" in field(node, "master_link_last_error")
+    return False
+
+
 @test("a promoted group has its data and users, and the old region saves its committed writes and rewinds", seconds=300)
 def _() -> None:
     with RegionGroup(cluster_node_timeout=PATIENT_MS) as r:
         old = wait_complete(r)
+        wait_value(old, "key", None)
         must(old, "SET", "key", "replicated")
         must(old, "ACL", "SETUSER", "kept", "on", "nopass", "+replconf")
         with old.connect() as c:
             c.must("AUTH", "kept", "any")
             true("NOPERM" in str(c.command("REPLCONF", "cairn-users", "?")), "a user who may not replicate has read the users")
-        r.wait_caught_up()
+        wait_promotable(r)
         for node in r.west:
             node.stop()
         must(old, "SET", "key", "unreplicated")
@@ -132,9 +145,12 @@ def _() -> None:
         wait_value(new, "key", b"replicated")
         must(new, "SET", "other", "new")
 
-        wiped = r.east[2]
-        wiped.wipe()
+        r.east[2].wipe()
+        old.options["masterauth"] = "wrong"     # This delays its rewind.
         r.start(r.east)
+        wait_until(lambda: [old.state().get(name) for name in ("region_role", "group_role")] == ["standby", "replica"], 60, "it follows")
+        wait_until(lambda: refuses_reads(old), 60, "the old master hides its lost write")
+        must(old, "CONFIG", "SET", "masterauth", "")
         wait_complete(r)
         for node in r.nodes:
             wait_value(node, "other", b"new")
@@ -161,6 +177,7 @@ def _() -> None:
         wait_value(standby, "key", b"committed")
         equal((field(master, "sync_members"), field(master, "sync_witnesses")), ("2", "1"))
 
+        wait_promotable(r)
         member.pause()
         with master.connect() as c:
             c.send("SET", "key", "uncommitted")
