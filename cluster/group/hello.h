@@ -16,12 +16,12 @@ enum hello_flag {
 };
 
 struct hello {
-    uint64_t run;                     /* a random number that identifies the process */
-    uint64_t version;                 /* it grows within a run whenever another field changes */
-    uint64_t copy;                    /* the node's copy id */
-    uint64_t list;                    /* a digest of group-nodes and group-witnesses */
-    uint64_t consent;                 /* a digest of the nodes with which it would found a group; 0: it would not */
-    uint64_t listed[GROUP_LIST_MAX];  /* a digest of the node id at each listed address; 0: not known */
+    uint64_t run;                    /* a random number that identifies the process */
+    uint64_t version;                /* it grows within a run whenever another field changes */
+    uint64_t copy;                   /* the node's copy id */
+    uint64_t list;                   /* a digest of group-nodes and group-witnesses */
+    uint64_t consent;                /* a digest of the nodes with which it would found a group; 0: it would not */
+    uint64_t listed[GROUP_LIST_MAX]; /* a digest of the node id at each listed address; 0: not known */
     unsigned flags;
     enum group_kind kind;
     struct group_server server;

@@ -150,9 +150,9 @@ static void explain_minority(const struct cluster *c, const struct group_report 
 static void explain_outage(const struct cluster *c, const struct group_report *r, struct buf *out)
 {
     if (!r->has_majority && r->standby) {
-        buf_append_format(out,
-                          "This standby node reaches no majority of the active region %s. If that region is gone, run cairn-cluster promote.",
-                          region_active(c));
+        buf_append_format(
+            out, "This standby node reaches no majority of the active region %s. If that region is gone, run cairn-cluster promote.",
+            region_active(c));
     } else if (!r->has_majority) {
         explain_minority(c, r, out);
     } else if (r->master == GROUP_NOBODY || !r->nodes[r->master].serves) {

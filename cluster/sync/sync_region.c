@@ -57,6 +57,6 @@ void sync_region_adopt(struct cluster *c, const struct activation_shard *shard)
         if (first.term != 0)
             sync_enter(c, &first);
     }
-    if (sync_is_member(c) && s->own->promise == first.term && sync_record_compare(&s->own->record, &first) == 0)
+    if (s->own != NULL && sync_is_member(c) && s->own->promise == first.term && sync_record_compare(&s->own->record, &first) == 0)
         term_hold(c, &first);
 }

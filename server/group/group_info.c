@@ -57,8 +57,8 @@ void group_info_write(void *node, struct buf *out)
         write_address(&view.nodes[view.master], out);
     buf_append_format(out, "\r\ngroup_term:%llu\r\ngroup_failovers:%llu\r\ngroup_ports_open:%d\r\n", (unsigned long long)view.term,
                       (unsigned long long)view.failovers, view.ports_open);
-    buf_append_format(out, "group_nodes:%u\r\ngroup_nodes_reachable:%u\r\ngroup_quorum:%u\r\ngroup_differing_settings:%d\r\n",
-                      active, reachable, view.quorum, __builtin_popcount(differing));
+    buf_append_format(out, "group_nodes:%u\r\ngroup_nodes_reachable:%u\r\ngroup_quorum:%u\r\ngroup_differing_settings:%d\r\n", active,
+                      reachable, view.quorum, __builtin_popcount(differing));
     for (int i = 0; i < (int)view.node_count; i++)
         write_node(&view, i, out);
 }
