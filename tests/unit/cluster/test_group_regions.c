@@ -245,6 +245,8 @@ START_TEST(activation__stops_an_old_region_that_is_no_longer_listed)
     start("abc");
     ck_assert(net.hosts[E].view.leading && net.hosts[E].view.record.witness_count == 3);
     ck_assert(!net.hosts[A].view.leading && !net.hosts[B].view.leading);
+    net_kill(&net, "def");
+    assert_contains(reset(A), "the active region has changed");
 }
 END_TEST
 
