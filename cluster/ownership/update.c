@@ -277,6 +277,13 @@ void update_heard(struct cluster *c, const struct node *n, const uint8_t *slots)
             slots_set_imported(c, (slot_t)s, NULL);
 }
 
+void update_offered(struct cluster *c, const struct node *target, const slot_t *slots, size_t count)
+{
+    for (size_t i = 0; i < count && target != NULL; i++)
+        if (c->imported[slots[i]] == target)
+            slots_set_imported(c, slots[i], NULL);
+}
+
 void update_correct_sender(struct cluster *c, struct node *sender, const struct node *claimant, uint64_t epoch,
                            const struct open_claim *open, const uint8_t *slots)
 {

@@ -221,7 +221,8 @@ static bool confirm(struct depart *d)
 /* Known to the core, durably: if the slots are claimed from now on, what is here are copies. */
 static void offer(struct depart *d, enum cluster_event_type type)
 {
-    const struct cluster_event event = {.type = type, .slots = d->v->slots, .slot_count = d->v->slot_count};
+    const struct cluster_event event = {
+        .type = type, .bytes = slice_str(d->v->target), .slots = d->v->slots, .slot_count = d->v->slot_count};
 
     cluster_service_step(d->m->service, &event, NULL, NULL);
 }

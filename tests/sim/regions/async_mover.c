@@ -95,6 +95,7 @@ static void source_turn(struct scene *scene, struct async_move *m, slot_t slot)
     struct server *s = &scene->servers[m->source.node], *target = &scene->servers[m->target.node];
     const struct handover job = handover_of(scene, m, &slot);
     const struct handover_owners owners = handover_owners(server_core(s), &job);
+    const struct cluster_event offer = {.type = CLUSTER_EVENT_DEPARTING, .bytes = slice_str(job.target), .slots = &slot, .slot_count = 1};
 
     if (owners.mine == 0 || (m->stage == MOVE_COPYING && !m->target.is_running)) {
         m->source.is_running = false;
@@ -104,7 +105,7 @@ static void source_turn(struct scene *scene, struct async_move *m, slot_t slot)
         m->source.is_running = false;
         tell(s, CLUSTER_EVENT_STAYING, slot, 0);
     } else if (m->stage == MOVE_COPYING && may_write(s) && may_write(target) && handover_may_finish(server_core(s), &job) &&
-               tell(s, CLUSTER_EVENT_DEPARTING, slot, 0)) {
+               world_event(scene->world, s->index, &offer)) {
         cargo_set(target, slot, cargo_get(s, slot));
         m->stage = MOVE_FINISHING;
         m->source_epoch = owners.epoch;

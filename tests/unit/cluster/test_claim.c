@@ -247,6 +247,23 @@ START_TEST(claim__is_not_made_by_who_is_not_heard_by_a_majority)
 }
 END_TEST
 
+START_TEST(claim__goes_back_to_a_source_that_was_never_heard_without_the_slots)
+{
+    struct cluster_event offer = {.type = CLUSTER_EVENT_DEPARTING, .slots = slots, .slot_count = 2};
+    struct town t;
+
+    scene_open_town(&t);
+    claim(&t);
+    answer(&t, t.d);
+    offer.bytes = slice_str(t.c->id);
+    lab_step(&t.l, &offer);
+    t.c->current_epoch = t.c->config_epoch = t.l.core->current_epoch + 1;
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert_ptr_eq(t.l.core->owner[5001], lab_node(&t.l, t.c));
+    lab_close(&t.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -262,5 +279,6 @@ int main(void)
     tcase_add_test(tests, claim__of_what_the_master_had_given_up_yields_to_anybody_who_has_it);
     tcase_add_test(tests, claim__is_not_made_by_who_has_voted_for_its_own_replica);
     tcase_add_test(tests, claim__is_not_made_by_who_is_not_heard_by_a_majority);
+    tcase_add_test(tests, claim__goes_back_to_a_source_that_was_never_heard_without_the_slots);
     return suite_run("claim", tests);
 }
