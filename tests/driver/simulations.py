@@ -13,12 +13,17 @@ SYNC_PLANTS = ("replica_unsynced master_unsynced any_replica ack_any_term read_u
 SICK_PLANTS = "no_proof no_hold_down no_fence needs_disk one_observer sick_drops restarts_ignored".split()
 SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
 GROUP_PLANTS = "majority_founds first_founds empty_members wiped_stays listed_only".split()
+REGION_PLANTS = "old_generation_counts standby_stands surplus_kept oldest_copy no_wait early_gain late_release no_refetch".split()
+SWITCHOVER_PLANTS = "no_catch_up promise_forgotten".split()
 
 # The search for a planted bug stops at the first history that shows it. For these rare ones it starts at a seed that is known to do so.
 # If a change of the simulator makes that untrue, the search merely takes longer.
 FIRST_SEEDS = {("--sync", "ack_any_term"): 328, ("--sync", "no_lease"): 389, ("--sync", "store_old_term"): 207,
                ("--sync", "witness_forgets"): 402, ("--sync", "off_at_once"): 85, ("--sync --moving", "done_early"): 59,
-               ("--last-copy", 2): 161, ("--moving", 4096): 1087}
+               ("--last-copy", 2): 161, ("--moving", 4096): 1087, ("--regions", "old_generation_counts"): 4,
+               ("--regions", "standby_stands"): 5, ("--regions", "surplus_kept"): 3, ("--regions", "oldest_copy"): 4,
+               ("--regions", "no_wait"): 3, ("--regions", "no_refetch"): 11, ("--regions --group", "no_catch_up"): 3,
+               ("--regions --group", "promise_forgotten"): 9}
 
 # What is shown, the mode, and the last seed of the standard tier and of the extended tier.
 RANGES = [
@@ -35,6 +40,9 @@ RANGES = [
     ("nodes that return empty or exchange their addresses erase no last copy", "--last-copy", 50, 400),
     ("a simulated cluster survives one zone after another, and knows what it would not survive", "--sync --zones", 50, 200),
     ("the planner's steps are safe and its jobs end, despite faults and a second planner", "--planner", 40, 400),
+    ("a simulated cluster in two regions survives outages, switchovers and disasters", "--regions", 6, 16),
+    ("simulated synchronous shards in two regions survive outages, switchovers and disasters", "--regions --sync", 6, 16),
+    ("a simulated replica group in two regions survives outages, switchovers and disasters", "--regions --group", 6, 12),
     ("simulated failovers under the rules for large clusters keep their promises", "--failover --nodes 36", 3, 15),
 ]
 JOB_SEEDS_MAX = 2500        # a longer range is divided, so that all cores can work on it
@@ -84,6 +92,8 @@ EXTENDED = [
     *_planted("--moving", 1200, [1024, 4096, 8192, 16384, 32768, 65536, 131072, 524288]),
     *_planted("--planner", 2000, [1]),
     *_planted("--group", 2000, GROUP_PLANTS),
+    *_planted("--regions", 300, REGION_PLANTS),
+    *_planted("--regions --group", 300, SWITCHOVER_PLANTS),
     *_planted("--last-copy", 2000, [1, 2, 4]),
     *_planted("--sync", 10000, SYNC_PLANTS),
     *_planted("--sync --sick", 10000, SICK_PLANTS),

@@ -6,7 +6,7 @@
  * (3) Once the standby region durably holds a slot, its greatest stamp never falls, unless a disk is lost.
  * (4) An activation gives each slot to one node, which has all its keys and the newest copy among the prepared nodes. In a synchronous
  *     shard, that copy has every write that was acknowledged before its stamp.
- * (5) A generation has one activation, and a node's generation never falls. Unless FORCE was used, only one successor of a generation serves.
+ * (5) A generation has one activation, and a node's generation never falls. Without FORCE, only one successor of a generation serves.
  * (6) A switchover keeps every acknowledged write, also if a promotion completes it. The old generation acknowledges none afterwards.
  * (7) Between two promotions, synchronous shards lose no acknowledged write and serve no stale read.
  */

@@ -174,6 +174,8 @@ static void check_start(struct scene *scene, const struct server *s, const struc
         if (core == NULL || i == s->index || !core->repl_whole || node_is_standby(core->myself) || core->myself->master == NULL ||
             strcmp(core->myself->shard_id, record->shard) != 0 || node_find(master, core->myself->id) == NULL)
             continue;
+        if (!region_generations_match(core->generation, master->generation))
+            continue;
         if (core->sync->own == NULL || core->sync->own->record.origin != record->origin)
             checker_fail(&scene->checker, "node %u marks the record on, but node %u could be promoted without it", s->index, i);
     }
