@@ -2,8 +2,9 @@
 import time
 from typing import Any
 
+from harness.in_sync import ask
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
-from harness.restoring import everywhere, now, restored_content
+from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
 from harness.server import must, temporary_folder, wait_until
 from harness.snapshots import Repository, archiving, need_tool
@@ -17,18 +18,19 @@ class Steps:
     def __init__(self) -> None:
         self.moments: dict[str, str] = {}
 
-    def write(self, nodes: list[RegionNode], step: str) -> None:
-        everywhere(list(nodes), [("SET", f"{{{key}}}{step}", 1) for key in KEYS])
+    def write(self, r: Regions, step: str) -> None:
+        for key in KEYS:
+            wait_until(lambda: any(ask(node, "SET", f"{{{key}}}{step}", 1) == "OK" for node in r.masters()), 60, "a master takes the write")
         self.moments[step] = now()
         written = time.time()
-        for node in nodes:      # the log of a master with a standby never rests, so only the time tells what is archived
-            wait_until(lambda: has_archived(node, written), 60, f"{node.address} has archived the step {step}")
+        wait_until(lambda: [has_archived(node, written) for node in r.masters()] == [True] * r.shards, 60, f"{step} is archived", 0.2)
 
     def until(self, step: str) -> str:
         return f"--until={self.moments[step]}"
 
 
 def has_archived(node: RegionNode, moment: float) -> bool:
+    """The log of a master with a standby never rests, so only the time tells what is archived."""
     asked, lag = time.time(), int(node.info("archive")["archive_lag_seconds"])
     return lag >= 0 and asked - (lag + 1) >= moment
 
@@ -42,18 +44,18 @@ def split_and_return(r: Regions, repository: Repository) -> None:
     """The regions run in turns and so do not meet, as if their link were cut."""
     steps = Steps()
     repository.backup(r.west[0])
-    steps.write(r.masters(), "shared")
+    steps.write(r, "shared")
     r.wait_caught_up()
     for node in r.west:
         equal(node.stop(), 0)
-    steps.write(r.masters(), "lost")
+    steps.write(r, "lost")
     repository.backup(r.east[0])
     r.kill(r.east)
 
     r.start(r.west)
     r.promote()
     r.settle()
-    steps.write(r.masters(), "promoted")
+    steps.write(r, "promoted")
     r.kill(r.west)
 
     r.exchange_roles()
@@ -61,7 +63,7 @@ def split_and_return(r: Regions, repository: Repository) -> None:
     r.settle()
     for node in (r.east * 5 if isinstance(r, RegionCluster) else []):
         outbid(node, r.east)
-    steps.write(r.masters(), "stale")
+    steps.write(r, "stale")
     repository.backup(r.east[0])
     equal(repository.run("list").count("(replaced region)"), 1)
     expect(repository, "shared lost")
@@ -76,7 +78,7 @@ def split_and_return(r: Regions, repository: Repository) -> None:
     r.wait_caught_up()
     r.switchover()
     r.settle()
-    steps.write(r.masters(), "back")
+    steps.write(r, "back")
     expect(repository, "shared promoted", steps.until("stale"))
     repository.run("prune", "--keep-last=1")
     expect(repository, "shared promoted back", "--until=latest")
@@ -98,7 +100,7 @@ def _() -> None:
     need_tool()
     repository = Repository()
     options: dict[str, Any] = archiving(repository)
-    with RegionCluster(shards=2, **options) as r:
+    with RegionCluster(shards=2, cluster_node_timeout=20000, **options) as r:
         true("is a standby node" in (text := repository.backup(r.west[0], "--one-node", status=1)), text)
         true("has no replica" in (text := repository.backup(r.west[0], "--from-replicas", status=1)), text)
         split_and_return(r, repository)
@@ -123,11 +125,11 @@ def _() -> None:
     r.west[0].options.update(archiving(west))
     with r:
         east.backup(r.east[0])
-        steps.write(r.east, "east")
+        steps.write(r, "east")
         r.wait_caught_up()
         r.switchover()
         r.settle()
         west.backup(r.west[0])
-        steps.write(r.west, "west")
+        steps.write(r, "west")
     expect(east, "east", "--until=latest")
     expect(west, "east west", "--until=latest")

@@ -7,7 +7,7 @@ from typing import Any
 from harness.cluster import Cluster
 from harness.moving_replicas import add_replica
 from harness.replicas import follow, wait_caught_up
-from harness.restoring import KEYS, content, everywhere, now, restored_content
+from harness.restoring import KEYS, everywhere, now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving

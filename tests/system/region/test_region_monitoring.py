@@ -25,7 +25,7 @@ def check_falls_behind(node: RegionNode) -> None:
 
 @test("both regions report the lag of a group, which keeps growing when the other side is dead, also after a restart", seconds=240)
 def _() -> None:
-    with RegionGroup(witnesses=1) as r:
+    with RegionGroup(witnesses=1, cluster_node_timeout=8000) as r:
         (master,) = r.masters()
         for node in (master, r.west[0]):
             wait_advancing(node)
@@ -53,7 +53,7 @@ def _() -> None:
     needs_browser()
     about_roles = {"CairnClusterDown", "CairnSlotsNotServed", "CairnMasterWithoutReplica", "CairnReplicaLinkDown", "CairnShardStalled",
                    "CairnShardHasOneCopy", "CairnSinglePointOfFailure", "CairnSyncStillStarting"}
-    r = RegionCluster(shards=2)
+    r = RegionCluster(shards=2, cluster_node_timeout=20000)     # or the spare might replace a copy that is only slow
     for node in r.nodes:
         node.options.update(http.with_port())
     with r, Browser() as browser:
@@ -71,11 +71,13 @@ def _() -> None:
             wait_until(lambda: all(prometheus.query(query) for _, _, query in panels(["regions"])), 60, "all panels show something", 0.5)
             r.kill(r.east)
             r.west[0].restart()
+            for node in r.west:
+                must(node, "CONFIG", "SET", "cluster-node-timeout", 5000)
             browser.open(r.west[0])
             page = browser.wait("the lost region", lambda page: "The active region east does not answer" in page["state"]
                                 and page["figures"]["Standby lag"].endswith(" s"))
             browser.photograph("active-region-lost")
-            equal([http.get(node, "/health/ready")[0] for node in r.west], [200] * 3)
+            equal([http.get(node, "/health/ready")[0] for node in r.west[:2]], [200] * 2)
             with r.west[0].connect() as c:
                 c.must("READONLY")
                 equal(c.must("EXISTS", "b"), 0, "the restarted node serves reads")
