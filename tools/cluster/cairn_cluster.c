@@ -67,8 +67,8 @@ const struct command commands[] = {
      .takes_dashes = true,
      .run = config_command},
     {.name = "acl",
-     .synopsis =
-         "HOST:PORT [list | setuser NAME RULE ... | deluser NAME ... | copy [NAME ...]] [--region NAME] [--file FILE] [--no-save] [--simulate]",
+     .synopsis = "HOST:PORT [list | setuser NAME RULE ... | deluser NAME ... | copy [NAME ...]] [--region NAME] [--file FILE] "
+                 "[--no-save] [--simulate]",
      .help = "show the users, or change and save them on all nodes; copy gives all nodes the users of HOST:PORT",
      .words_max = COMMAND_WORDS_MAX,
      .takes_dashes = true,
