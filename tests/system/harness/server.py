@@ -7,6 +7,7 @@ port the one 10000 above is used too, as the cluster bus. CAIRN_IO_ENGINE is the
 """
 import atexit
 import contextlib
+import glob
 import os
 import shutil
 import signal
@@ -29,6 +30,7 @@ PORTS = [int(p) for p in os.environ.get("CAIRN_TEST_PORTS", "21400-21999").split
 IO_ENGINE = os.environ.get("CAIRN_IO_ENGINE", "")
 
 PATIENCE = float(os.environ.get("CAIRN_PATIENCE", "60"))
+LOG_SECONDS = 10        # the longest wait for a log that never comes to rest
 
 _running = set()
 _folders = set()
@@ -119,6 +121,10 @@ class Server:
 
     @property
     def log_path(self):
+        """The server queues its log for a thread that may lag on a busy machine, so this first lets that thread catch up."""
+        end = time.monotonic() + LOG_SECONDS
+        while self.thread_state("server-log") in ("R", "D") and time.monotonic() < end:
+            time.sleep(0.005)
         return os.path.join(self.folder, "server.log")
 
     def configuration_file(self):
@@ -262,6 +268,14 @@ class Server:
         return True
 
     # ---- Looking at the process ----
+
+    def thread_state(self, name: str) -> str:
+        """The letter that /proc shows for that thread, or "" if there is no such thread."""
+        for path in glob.glob(f"/proc/{self.pid}/task/*/stat") if self.process is not None and self.process.returncode is None else []:
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(path) as f:       # a thread may end meanwhile
+                if state := f.read().partition(f" ({name}) ")[2][:1]:
+                    return state
+        return ""
 
     def rss_bytes(self):
         with open(f"/proc/{self.pid}/status") as f:
