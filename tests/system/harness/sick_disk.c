@@ -122,8 +122,20 @@ ssize_t write(int fd, const void *buf, size_t n)
 
 ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
+    const int flags = is_steady ? fcntl(fd, F_GETFL) : 0;
+
+    if (flags > 0 && (flags & O_DIRECT) != 0) /* the server's probe would wait for the real disk */
+        (void)fcntl(fd, F_SETFL, flags & ~O_DIRECT);
     FORWARD(pwrite, KIND_WRITE, affects_fd, fd, fd, buf, n, offset);
     return result;
+}
+
+/* The files of a steady disk stay in the page cache. */
+int posix_fadvise(int fd, off_t offset, off_t len, int advise)
+{
+    static void *_Atomic original;
+
+    return is_steady ? 0 : ((__typeof__(posix_fadvise) *)next(&original, "posix_fadvise"))(fd, offset, len, advise);
 }
 
 int fflush(FILE *stream)

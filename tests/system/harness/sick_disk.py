@@ -17,7 +17,7 @@ class SickDisk:
     """The disk of one server. Create it before the server starts. It is healthy at first, and keeps its state across restarts."""
 
     def __init__(self, server: Server, steady: bool = False) -> None:
-        """A steady disk passes no sync on to the real one, whose pauses on a busy machine would look like stalls."""
+        """A steady disk passes no sync or direct I/O on to the real one, whose pauses on a busy machine would look like stalls."""
         self.folder = os.path.realpath(server.folder)
         self.state = os.path.join(temporary_folder("cairn-sick-disk"), "state")
         with open(self.state, "wb") as f:
