@@ -19,14 +19,14 @@ def has_ipv6() -> bool:
 @test("a group is founded under a host name and an IPv6 address, and fails over to both")
 def names() -> None:
     hosts = ["127.0.0.1", "localhost", "[::1]" if has_ipv6() else "127.0.0.1"]
-    with Group(start=False, bind=["127.0.0.1", "-::1"]) as group:
+    with Group(start=False, bind=["127.0.0.1", "-::1"], cluster_node_timeout=15000) as group:
         listed = [f"{host}:{node.port}" for host, node in zip(hosts, group.nodes)]
         for node in group.nodes:
             node.options["group_nodes"] = listed
             node.start()
         for i, master in enumerate(group.nodes):
             if i > 0:
-                equal(ask(group.nodes[i - 1], "FAILOVER", "TO", hosts[i].strip("[]"), master.port), "OK")
+                equal(ask(group.nodes[i - 1], "FAILOVER", "TO", hosts[i].strip("[]"), master.port, "TIMEOUT", 60000), "OK")
             wait_until(lambda: all((s.get("group_master"), s.get("group_waiting_for")) == (listed[i], "")
                                    for s in (node.state() for node in group.nodes)), 60, f"all nodes follow {listed[i]}")
             equal(ask(master, "INCR", "masters"), str(i + 1))

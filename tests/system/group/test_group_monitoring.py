@@ -7,7 +7,7 @@ from harness.group import Group, GroupNode
 from harness.in_sync import ask
 from harness.manual import text_of
 from harness.prometheus import Prometheus, needs_prometheus, panels
-from harness.runner import equal, test, true
+from harness.runner import equal, test
 from harness.server import wait_until
 
 
@@ -44,7 +44,7 @@ def _() -> None:
             wait_until(lambda: prometheus.query(query), 60, f"data in the panel {title}", step=0.5)
         equal(ask(replica, "CONFIG", "SET", "maxdata", "1gb", "notify-keyspace-events", "KEA"), "OK")
         wait_for_alerts("SettingsDiffer")
-        true(master.state()["group_node1"].endswith("differs=maxdata+notify-keyspace-events"), master.state()["group_node1"])
+        wait_until(lambda: master.state()["group_node1"].endswith("differs=maxdata+notify-keyspace-events"), 30, "the master names both")
         equal(ask(replica, "CONFIG", "SET", "maxdata", 0, "notify-keyspace-events", ""), "OK")
         master.kill()
         wait_for_alerts("Failover", "Incomplete")

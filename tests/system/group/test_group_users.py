@@ -68,7 +68,7 @@ def _() -> None:
 
 @test("a change of the users is acknowledged only when all members have it, and one that was lost is undone")
 def _() -> None:
-    with group_with_file()[0] as group:
+    with group_with_file(cluster_node_timeout=8000)[0] as group:       # the master closes its clients when it misses its majority
         master, replicas = group.master(), group.replicas()
         with master.connect() as c:
             for node in replicas:
@@ -90,7 +90,7 @@ def _() -> None:
 
 @test("only the master changes shared users, each node keeps its own masteruser, and servers outside the group keep theirs")
 def _() -> None:
-    group, path = group_with_file()
+    group, path = group_with_file(cluster_node_timeout=15000)
     with group, redis(replicaof=("127.0.0.1", group.master().port)) as outside:
         master, replica = group.master(), group.replicas()[0]
         wait_until(lambda: outside.info("replication")["master_link_status"] == "up", 60, "the link of Redis")

@@ -160,7 +160,8 @@ def _() -> None:
             fails(c, "MASTERDOWN", "PING")
             true(c.closed_by_server(60), "the client is closed")
         wait_until(lambda: is_refused(witness), 60, "the port is closed")
-        equal((figure(witness, "waiting_clients"), figure(witness, "connections_failed") > 0), (0, True))
+        wait_figure(witness, "waiting_clients", 0)
+        true(figure(witness, "connections_failed") > 0, "the refusal is counted")
 
 
 @test("maxclients of both nodes applies to forwarded clients, and a taken proxy port stops the start")
@@ -288,7 +289,7 @@ def _() -> None:
 @test("a node whose disk hangs keeps forwarding, and follows a failover or stops listening")
 def _() -> None:
     group = Group(count=5, witnesses=2, proxy=True, sync_replica_timeout=2000, sync_min_copies=1)
-    disks = {node: SickDisk(node) for node in group.data_nodes}
+    disks = {node: SickDisk(node, steady=True) for node in group.data_nodes}
     with group:
         master, entry = ready(group)
         disks[entry].hang()

@@ -92,7 +92,7 @@ def _() -> None:
 
 @test("a replica and a witness announce a failover, and the port is closed while there is no majority")
 def _() -> None:
-    with new_group(witnesses=1) as group:
+    with new_group(witnesses=1, cluster_node_timeout=6000) as group:     # a port that stands still for most of this closes its clients
         old = group.master()
         new, witness = group.others(old)
         wait_until(lambda: all(announced_port(node) == old.port for node in group.nodes), 60, "all nodes name the master")
@@ -123,7 +123,7 @@ def _() -> None:
 @test("a master that was frozen, or whose disk hangs, stops naming itself on its Sentinel port", seconds=240)
 def _() -> None:
     group = new_group()
-    disks = {node: SickDisk(node) for node in group.nodes}
+    disks = {node: SickDisk(node, steady=True) for node in group.nodes}
     with group:
         old = group.master()
         wait_until(lambda: announced_port(old), 60, "the port listens")

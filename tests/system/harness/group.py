@@ -42,6 +42,12 @@ class GroupNode(Server):
             return {**self.info("group"), **self.info("replication")}
         return {}
 
+    def commits(self) -> bool:
+        """A new master refuses commands until it has sync-min-copies, and holds their replies until all members have answered."""
+        with contextlib.suppress(*UNREACHABLE), self.connect() as c:
+            return bool(c.command("DBSIZE")[0] == ":")
+        return False
+
     def wipe(self) -> None:
         """Kills the node and deletes everything but its server log."""
         self.kill()
@@ -119,7 +125,8 @@ class Group:
 
         def serves(node: GroupNode) -> bool:
             state = node.state()
-            return (state.get("group_role"), state.get("group_state"), state.get("sync_state")) == ("master", "ok", "on")
+            return (state.get("group_role"), state.get("group_state"), state.get("sync_state")) == ("master", "ok", "on") and \
+                node.commits()
         master: GroupNode = wait_until(lambda: next(filter(serves, candidates), None), 60, "a node serves as the master", 0.02)
         return master
 
@@ -149,6 +156,6 @@ class Group:
         """A planned failover. Returns the new master when the group is healthy again."""
         old = self.wait_healthy()
         with old.connect() as c:
-            c.must("FAILOVER", *(["TO", *to.listed_address.rsplit(":", 1)] if to else []))
+            c.must("FAILOVER", *(["TO", *to.listed_address.rsplit(":", 1)] if to else []), "TIMEOUT", PATIENT_MS)
         self.master([to] if to else self.others(old))
         return self.wait_healthy()
