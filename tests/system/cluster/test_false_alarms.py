@@ -5,7 +5,7 @@ import time
 from harness import http
 from harness.in_sync import ask
 from harness.runner import equal, side_by_side, test, true
-from harness.server import REDIS, must
+from harness.server import REDIS, must, wait_until
 from harness.sick_disk import HANG
 from harness.sickness import HEALTH_TIMEOUT_MS, KEY, Shard, outlast_patience, sick_shard, wait_cause
 
@@ -19,6 +19,11 @@ while os.clock() < stop do end
 
 def check_no_failover(shard: Shard) -> None:
     equal([http.metrics(node)["cairn_cluster_failovers_total"][()] for node in shard.disks], [0] * len(shard.disks), "failovers")
+
+
+def set_health_timeout(shard: Shard, milliseconds: int) -> None:
+    for node in reversed(shard.disks):
+        must(node, "CONFIG", "SET", "health-timeout", milliseconds)
 
 
 @test("long commands, pauses and a frozen process are no stalls")
@@ -72,7 +77,10 @@ def _() -> None:
             wait_cause(shard.master, cause)
             shard.check_roles_stay()
             equal((c.must("GET", KEY), http.get(shard.master, "/health/ready")[0]), (b"value", 200))
+            set_health_timeout(shard, 4 * HEALTH_TIMEOUT_MS)        # a master that recovers this much later than its replica is replaced
             shard.heal()
+            outlast_patience()      # the replica has to hear of the recovery
+            set_health_timeout(shard, HEALTH_TIMEOUT_MS)
         check_no_failover(shard)
 
 
@@ -84,7 +92,8 @@ def _() -> None:
         wait_cause(shard.master, "disk_full")
         shard.check_roles_stay()
         shard.disks[shard.replicas[0]].set(free_mb=260)
-        outlast_patience(1)
+        wait_until(lambda: shard.replicas[0].info("health")["disk_free_bytes"] == str(260 << 20), 30, "the replica has measured its disk")
+        outlast_patience()      # its offer to take over lapses
         must(shard.master, "CONFIG", "SET", "health-timeout", HEALTH_TIMEOUT_MS)
         shard.check_roles_stay()
         true(ask(shard.master, "SET", KEY, 1).startswith("-MISCONF"), "writes are refused")

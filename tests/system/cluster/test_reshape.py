@@ -90,7 +90,7 @@ class Restarter:
         self.restarted: list[Server] = []
         self.pipe = os.path.join(self.folder, "done")
         os.mkfifo(self.pipe)
-        self.words = ["restart", nodes[0].address, "--command", 'echo "NODE $CAIRN_NODE_PORT $CAIRN_NODE_ZONE"; read line < "$PIPE"']
+        self.words = ["restart", nodes[0].address, "--command", 'echo "NODE $CAIRN_NODE_PORT $CAIRN_NODE_ZONE"; read line <> "$PIPE"']
 
     def run(self, killed_after: int = 0) -> None:
         text = ""

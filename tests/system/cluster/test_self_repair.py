@@ -1,16 +1,19 @@
 """cluster-repair: the cluster replaces lost copies and grows by itself, and knows when to do nothing."""
 import os
 import re
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Sequence, TypeVar
 
 from harness.certificates import certificate
 from harness.cluster_tool import tool
 from harness.http import cairn_only, get
+from harness.in_sync import PATIENT_MS
 from harness.netns import Network
 from harness.runner import equal, test, true
 from harness.seeded import (assign_slots, expect, expect_keys, expect_shards, expect_state, id_of, log_of, lose_volume, pods, rows_of,
                             write_keys)
 from harness.server import ROOT, Server, free_port, must, temporary_folder
+from harness.sync_moving import go_on, stop_at
 
 Node = TypeVar("Node", bound=Server)
 
@@ -21,9 +24,21 @@ def configure(nodes: Sequence[Server], *words: object) -> None:
 
 
 def in_charge(nodes: Sequence[Node]) -> Node:
-    expect_state(nodes, "self_repair", "idle")
-    wanted = nodes[0].info("repair")["self_repair_in_charge"]
-    return next(node for node in nodes if id_of(node) == wanted)
+    """Waits until all nodes name the same master, and that master has nothing left to do."""
+    leaders: list[Node] = []
+
+    def is_agreed() -> bool:
+        infos = {node: node.info("repair") for node in nodes}
+        named = {info["self_repair_in_charge"] for info in infos.values()}
+        leaders[:] = [node for node in nodes if infos[node]["self_repair_state"] == "idle" and named == {id_of(node)}]
+        return bool(leaders)
+    expect(nodes, is_agreed, "one idle node is in charge")
+    return leaders[0]
+
+
+def can_fail_over(node: Server) -> bool:
+    info = node.info("replication")
+    return (info["sync_state"], info["sync_members"]) == ("on", "2") and int(info["sync_witnesses_reachable"]) >= 3
 
 
 def replicas_of(master: Server, nodes: Sequence[Node]) -> list[Node]:
@@ -63,7 +78,9 @@ def production_settings() -> dict[str, Any]:
 
 @test("with TLS, users and synchronous shards, a master that lost its volume becomes a replica and new nodes become a shard", seconds=400)
 def _() -> None:
-    with pods(cluster_repair="yes", sync_replication="yes", **production_settings()) as p:
+    # A TLS handshake with a named node has to fit into a quarter of the node timeout.
+    with pods(cluster_repair="yes", sync_replication="yes", sync_replica_timeout=PATIENT_MS, cluster_node_timeout=10000,
+              **production_settings()) as p:
         nodes = [p.add("admins-password", cluster_announce_hostname=f"pod-{i}.test") for i in range(4)]
         p.publish(nodes)
         found(nodes, 2)
@@ -72,6 +89,7 @@ def _() -> None:
         leader = in_charge(nodes)
         configure([leader], "cluster-repair-auth", "")
         expect_state([leader], "self_repair", "blocked", "must name an administrator")
+        expect(nodes, lambda: all(map(can_fail_over, nodes)), "the shards have their members and witnesses")
         lose_volume(leader)
         leader.start_at(next(p.addresses))
         expect_shards(nodes, 2, 2)
@@ -121,6 +139,7 @@ def _() -> None:
         expect_shards(rest, 2, 2, 2)
 
         must(spare, "CLUSTER", "REPAIR", "PAUSE")
+        expect_everywhere(rest, "paused")
         leader.start()
         expect_state([leader], "seeds", "removed", "paused")
         equal((must(leader, "DBSIZE") > 0, leader.readiness()), (True, "not joined"))
@@ -182,7 +201,7 @@ def replace_across_partition(net: Network, shards: int, copies: int, **options: 
 @test("the only master of a synchronous cluster is no majority by itself, and steps down when it has been forgotten", seconds=400)
 def _() -> None:
     with Network(5) as net:
-        replace_across_partition(net, shards=1, copies=3, sync_replication="yes")
+        replace_across_partition(net, shards=1, copies=3, sync_replication="yes", sync_replica_timeout=PATIENT_MS)
 
 
 @test("the minority of a partition does nothing, and two nodes in charge lose no key", seconds=400)
@@ -203,7 +222,7 @@ def _() -> None:
 
 @test("self-repair fills the gap that a migrating replica leaves, and holds still for an operator's command", seconds=300)
 def _() -> None:
-    with pods(cluster_repair="yes", cluster_repair_copies=3, cluster_allow_replica_migration="yes") as p:
+    with pods(cluster_repair="yes", cluster_repair_copies=3, cluster_allow_replica_migration="yes", enable_debug_command="yes") as p:
         nodes = [p.add() for _ in range(6)]
         p.publish(nodes)
         found(nodes, 2, copies=3)
@@ -220,8 +239,14 @@ def _() -> None:
         in_charge(nodes)
         shard = [orphan, *replicas_of(orphan, nodes)]
         rest, steps = without(nodes, *shard), [log_of(node).count("self_repair_step ") for node in nodes]
-        tool("remove", rest[0].address, *map(id_of, shard))
-        true(all("holds self-repair back" in log_of(node) for node in rest), "the command has held self-repair")
+        stop_at(orphan, "streaming")        # otherwise the command might end before every node has noticed its hold
+        with ThreadPoolExecutor(1) as pool:
+            removal = pool.submit(tool, "remove", rest[0].address, *map(id_of, shard))
+            try:
+                expect_everywhere(rest, "waiting", "holds self-repair back")
+            finally:
+                go_on(orphan)
+                removal.result()
         expect_shards(rest, 3)
         expect_keys(rest, 3)
         for node in shard:

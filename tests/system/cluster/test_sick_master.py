@@ -54,6 +54,7 @@ def _() -> None:
         shard.heal()
 
         with shard.master.connect() as c:
+            c.must("CONFIG", "SET", "health-timeout", 10000)        # after half of this, it would use force and close its clients
             shard.disks[shard.master].fill()
             shard.wait_replaced()
             wait_until(lambda: c.command("GET", KEY)[1].startswith(b"MOVED"), 30, "a planned failover redirects its clients")
@@ -72,7 +73,7 @@ def _() -> None:
         former = shard.wait_replaced()
         check_closed([*clients, former.connect()])
         equal([http.get(former, path)[0] for path in ("/health", "/health/ready", "/health/live")], [503, 503, 200])
-        equal(http.metrics(former)["cairn_health_fenced"], {(): 1})
+        wait_until(lambda: http.metrics(former)["cairn_health_fenced"] == {(): 1}, 30, "the watchdog keeps the former master fenced")
         shard.heal()
         check_closed(writers)
         equal(must(former, "GET", "{b}late"), None)
@@ -137,6 +138,7 @@ def worker_stopped(node: Server) -> Iterator[None]:
     thread = int(task.name)
     if ptrace(seize, thread, None, None) != 0:
         skip("tracing a child process is not permitted here")
+    wait_until(lambda: node.thread_state("worker-0") == "S", 30, "the worker is idle, so that it holds no lock", 0.005)
     ptrace(interrupt, thread, None, None)
     os.waitpid(thread, any_thread)
     try:
@@ -176,7 +178,7 @@ def _() -> None:
             shard.master.restart(kill=True)
             return False
         wait_until(crash_unless_replaced, 60, "the replica has taken over", 1.5)
-        equal(must(shard.replicas[0], "DBSIZE"), 1)
+        wait_until(lambda: ask(shard.replicas[0], "DBSIZE") == "1", 30, "the new master has stored its term, and has the key")
         shard.wait_replaced()
         shard.wait_whole()
 
