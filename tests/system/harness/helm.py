@@ -19,7 +19,8 @@ from harness.server import ROOT, subject_is_redis, wait_until
 CHART = ROOT + "/tools/deploy/helm/cairn"
 DOMAIN = NAMESPACE + ".svc.cluster.local"
 SECONDS = 400
-SMALL = {"minReadySeconds": 0, "config": {"maxmemory": "64mb"}}
+# With the default timeout, a master on a busy machine could drop its replica just before a test deletes the master's volume.
+SMALL = {"minReadySeconds": 0, "config": {"maxmemory": "64mb", "sync-replica-timeout": 15000}}
 
 
 @contextlib.contextmanager

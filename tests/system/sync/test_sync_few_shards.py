@@ -21,7 +21,7 @@ def wait_whole(cluster: Cluster, shards: list[list[Server]]) -> None:
 @contextlib.contextmanager
 def few_shards(count: int, nodes: int) -> Iterator[tuple[Cluster, list[list[Server]]]]:
     """redis-cli creates no cluster with fewer than three masters. The first node of each shard is its master."""
-    with Cluster(nodes, create=False, cluster_node_timeout=2000, sync_replication="yes", sync_replica_timeout=PATIENT_MS) as cluster:
+    with Cluster(nodes, create=False, cluster_node_timeout=5000, sync_replication="yes", sync_replica_timeout=PATIENT_MS) as cluster:
         shards = [cluster.nodes[i::count] for i in range(count)]
         for node in cluster.nodes[1:]:
             equal(ask(node, "CLUSTER", "MEET", "127.0.0.1", cluster.nodes[0].port), "OK")

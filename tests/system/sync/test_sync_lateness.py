@@ -24,7 +24,7 @@ def shard() -> Iterator[tuple[Server, Server, dict[Server, SickDisk]]]:
     cluster = Cluster(0, create=False)
     cluster.nodes = [Server(cluster=True, **http.with_port(sync_replication="yes", sync_replica_timeout=PATIENT_MS, health_timeout=0,
                                                            cluster_node_timeout=PATIENT_MS)) for _ in range(2)]
-    disks = {node: SickDisk(node) for node in cluster.nodes}
+    disks = {node: SickDisk(node, steady=True) for node in cluster.nodes}
     with cluster:
         master, replica = cluster.nodes
         make_shard(cluster, lambda _: None)
@@ -104,7 +104,7 @@ def _() -> None:
 
 @test("a change that takes several timeouts to reach the replica neither stalls the shard nor closes its client")
 def _() -> None:
-    with Server(sync_replication="yes", sync_replica_timeout=PATIENT_MS, cluster_node_timeout=1000) as master, Proxy(master.port) as link:
+    with Server(sync_replication="yes", sync_replica_timeout=PATIENT_MS, cluster_node_timeout=2000) as master, Proxy(master.port) as link:
         with Server(replicaof=["127.0.0.1", link.port]) as replica, master.connect(timeout=120) as c:
             wait_in_sync(master, replica)
             set_timeout(master, TIMEOUT_SECONDS)

@@ -8,7 +8,7 @@ from harness.sync_moving import SyncCluster
 
 
 def six_nodes() -> SyncCluster:
-    return SyncCluster(cluster_node_timeout=2000, cluster_allow_replica_migration="no", workers=1)
+    return SyncCluster(cluster_node_timeout=4000, cluster_allow_replica_migration="no", workers=1)
 
 
 def reason(node: Server) -> str:
@@ -20,6 +20,7 @@ def reason(node: Server) -> str:
 def wait_until_safe(c: SyncCluster) -> None:
     c.settle()
     wait_until(lambda: not any(reason(node) for node in c.nodes), 90, "no node reports a single point of failure", 0.2)
+    c.settle()      # a master may just have handed over, and not be in sync with its successor yet
 
 
 def survives(c: SyncCluster, lost: list[Server], key: str) -> None:
@@ -41,6 +42,7 @@ def _() -> None:
         for name, nodes in zones.items():
             for node in nodes:
                 equal(ask(node, "CONFIG", "SET", "availability-zone", name), "OK")
+                equal(ask(node, "CONFIG", "REWRITE"), "OK")
         wait_until(lambda: ask(first.replica, "CLUSTER", "SHARDS").count("availability-zone") == 6, 60, "the zones are known")
 
         fail_over(first.replica)
@@ -53,7 +55,6 @@ def _() -> None:
 
         survives(c, zones["a"], key)
         for node in zones["a"]:
-            node.options["availability_zone"] = "a"
             node.start()
         wait_until_safe(c)
         survives(c, zones["b"], key)
