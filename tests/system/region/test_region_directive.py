@@ -1,4 +1,6 @@
 """The `region` directive, and what clients of each region see."""
+import os
+
 from harness.in_sync import ask
 from harness.regions import RegionCluster, RegionNode
 from harness.runner import equal, test, true
@@ -26,6 +28,7 @@ def _() -> None:
         r.kill([master])
         copy.stop()
         del copy.options["region"]
+        os.remove(copy.configuration_file())        # it is written again from the options
         copy.start()
         wait_until(lambda: read_only(copy, "key") == b"value", 60, "the standby serves the key without its master")
         equal(copy.state()["region_name"], "west")
