@@ -11,11 +11,12 @@
 #include "cluster/model/action.h"
 #include "cluster/sync/term.h"
 
-enum { CHECK_MS = 1000 };
+enum { CHECK_MS = 3000 }; /* either process may be waiting for its disk */
 
 void identity_begin_check(struct cluster *c)
 {
     c->group->check_until = c->sync->term.retry_at = c->now + CHECK_MS;
+    c->sync->term.may_be_copy = true;
 }
 
 static void take_new_id(struct cluster *c, const struct contact *original)
@@ -42,6 +43,7 @@ void identity_review(struct cluster *c)
     if (c->group->check_until == 0 || (k != NULL && k->state == CONTACT_SILENT && c->now < c->group->check_until))
         return;
     c->group->check_until = c->sync->term.retry_at = 0;
+    c->sync->term.may_be_copy = false;
     if (k != NULL && strcmp(k->id, c->myself->id) == 0 && k->hello.run != c->group->hello.run)
         take_new_id(c, k);
 }

@@ -6,7 +6,7 @@
 
 #include "cluster/group/group_state.h"
 
-/* Until the check is over, this node keeps the address in its nodes.conf and does not stand for a term. */
+/* Until the check is over, this node keeps the address in its nodes.conf, and neither stands for a term nor replicates. */
 void identity_begin_check(struct cluster *c);
 
 /* Ends the check if that address has answered, or has been silent for too long. */

@@ -136,7 +136,7 @@ static void fill(const struct cluster *c, struct sync_view *v)
     v->promise = s->own->promise;
     v->member = sync_is_member(c);
     v->standby = node_is_standby(c->myself);
-    v->standing = s->term.phase == TERM_STANDING;
+    v->standing = s->term.phase == TERM_STANDING || s->term.may_be_copy; /* a copy would take over the link of its original */
     v->witnesses_reachable = round_reachable(c, &v->record);
     if (s->term.phase != TERM_HELD)
         return;

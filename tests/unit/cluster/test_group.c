@@ -347,8 +347,11 @@ START_TEST(copy__of_a_running_nodes_directory_joins_as_a_new_node)
     buf_append_slice(&net.hosts[D].nodes_conf, buf_slice(&net.hosts[_i == 0 ? A : C].nodes_conf));
     net.hosts[D].options.copy_id = net.hosts[_i == 0 ? A : C].options.copy_id;
     net_set_list(&net, "abcd", "a:1 b:1 c:1 d:1", "");
-    start("d");
+    net_start(&net, "d");
+    ck_assert(net.hosts[D].view.standing); /* so it opens no replication link under the original's id */
+    start("");
     assert_complete("abcd", 4);
+    ck_assert(!net.hosts[D].view.standing);
     ck_assert_uint_eq(net.hosts[A].view.term, 1);
 }
 END_TEST
