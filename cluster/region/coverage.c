@@ -78,6 +78,23 @@ static bool stays_rather(const struct cluster *c, const struct node *a, const st
     return is_complete(c, a) != is_complete(c, b) ? is_complete(c, a) : has_smaller_id(a, b);
 }
 
+/* The node that owns the slots of n's shard; NULL if there is none. */
+static struct node *owner_in_shard(const struct cluster *c, const struct node *n)
+{
+    for (size_t i = 0; i < c->node_count; i++)
+        if (node_is_voter(c->nodes[i]) && node_same_shard(c->nodes[i], n))
+            return c->nodes[i];
+    return NULL;
+}
+
+/* A copy may have heard of a failover earlier or later than this node. It covers its shard all the same. */
+static const struct node *covered_master(const struct cluster *c, const struct node *copy)
+{
+    const struct node *owner = node_is_voter(copy->master) ? NULL : owner_in_shard(c, copy->master);
+
+    return owner != NULL ? owner : copy->master;
+}
+
 static struct copies *count_copies(const struct cluster *c)
 {
     struct copies *all = xcalloc(c->node_count, sizeof *all);
@@ -88,21 +105,12 @@ static struct copies *count_copies(const struct cluster *c)
 
         if (!is_neighbor(c, n) || n->master == NULL)
             continue;
-        copies = &all[n->master->index];
+        copies = &all[covered_master(c, n)->index];
         copies->count++;
         if (copies->kept == NULL || stays_rather(c, n, copies->kept))
             copies->kept = n;
     }
     return all;
-}
-
-/* The node that owns the slots of n's shard; NULL if there is none. */
-static struct node *owner_in_shard(const struct cluster *c, const struct node *n)
-{
-    for (size_t i = 0; i < c->node_count; i++)
-        if (node_is_voter(c->nodes[i]) && node_same_shard(c->nodes[i], n))
-            return c->nodes[i];
-    return NULL;
 }
 
 static enum use use_of(const struct cluster *c, const struct copies *all, const struct node *n)
@@ -213,10 +221,12 @@ void coverage_tick(struct cluster *c)
         return;
     }
     master = c->assigned_count == SLOTS ? choose_master(c) : NULL;
-    if (master == NULL)
+    if (master == NULL) {
         r->move_at = 0;
-    else if (r->move_at == 0)
+    } else if (r->move_at == 0 || strcmp(r->move_to, master->id) != 0) {
         r->move_at = c->now + SETTLE_MS;
-    else if (c->now >= r->move_at + extra_delay_ms(c, master))
+        memcpy(r->move_to, master->id, sizeof r->move_to);
+    } else if (c->now >= r->move_at + extra_delay_ms(c, master)) {
         move(c, master, "its shard has the fewest copies in this region");
+    }
 }

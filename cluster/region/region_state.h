@@ -19,13 +19,14 @@ struct region_state {
     struct holdings_state *holdings; /* owned */
 
     unsigned bugs;
-    struct activation activation;  /* of c->generation */
-    msec_t committed_at;           /* on this node's clock; 0: long ago, or before this process started */
-    bool offer_due, greeting_due;  /* at the end of the step, all nodes get the activation and a PING */
-    bool displaced;                /* this node has data of an older generation, and no master in this one yet */
-    msec_t move_at;                /* when it changes shards; 0: no move is due */
-    struct region_status reported; /* to the driver */
-    bool pinned;                   /* a promotion or switchover relies on this node keeping its region and its shard */
+    struct activation activation;      /* of c->generation */
+    msec_t committed_at;               /* on this node's clock; 0: long ago, or before this process started */
+    bool offer_due, greeting_due;      /* at the end of the step, all nodes get the activation and a PING */
+    bool displaced;                    /* this node has data of an older generation, and no master in this one yet */
+    msec_t move_at;                    /* when it changes shards; 0: no move is due */
+    char move_to[CLUSTER_ID_SIZE + 1]; /* the master that it then follows */
+    struct region_status reported;     /* to the driver */
+    bool pinned;                       /* a promotion or switchover relies on this node keeping its region and its shard */
 
     struct promotion_state *promotion; /* owned */
 };
