@@ -225,8 +225,8 @@ class RegionCluster(Regions):
         for i, node in enumerate(self.nodes):
             for other in self.nodes[:i]:
                 must(node, "CLUSTER", "MEET", other.host, other.port)
-        for i, node in enumerate(self.nodes[self.shards:]):
-            self.replicate(node, masters[i % self.shards])
+            if i >= self.shards:        # one at a time, because spares would choose their shards themselves
+                self.replicate(node, masters[i % self.shards])
 
     def replicate(self, node: RegionNode, master: RegionNode) -> None:
         def refusal() -> str:

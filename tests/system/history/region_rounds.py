@@ -80,9 +80,10 @@ class Rounds:
 
     def _disaster(self, plan: Round) -> None:
         regions = self.regions
-        master = self.rng.choice(regions.masters())
-        successor = self.rng.choice(regions.followers(master, regions.active))
-        laggards = regions.followers(self.rng.choice(regions.masters()), regions.standby) if plan.laggard else []
+        pairs = wait_until(lambda: [(node, replica) for node in regions.masters() for replica in regions.followers(node, regions.active)],
+                           60, "a master has a replica")
+        master, successor = self.rng.choice(pairs)
+        laggards = regions.followers(self.rng.choice(pairs)[0], regions.standby) if plan.laggard else []
         with self._moving_slots() if plan.moves else contextlib.nullcontext():
             time.sleep(self.rng.uniform(0, 1))
             self._note(f"killing the standby nodes {[node.address for node in laggards]}")

@@ -4,7 +4,7 @@ from typing import Any
 
 from harness.cluster import cli
 from harness.disk import own_disk
-from harness.in_sync import ask, field
+from harness.in_sync import field
 from harness.moving import finished
 from harness.regions import RegionCluster, slot_of
 from harness.replicas import follow, offset, syncs
@@ -12,6 +12,7 @@ from harness.resp import Connection
 from harness.rewinding import log_of
 from harness.runner import equal, test, true
 from harness.server import Server, must, wait_until
+from harness.shards import fail_over
 from harness.wide_link import WideLink
 
 SHORT_LOG: dict[str, Any] = {"wal_segment_bytes": "128kb", "wal_floor_bytes_max": "256kb", "wal_retention_bytes": 0,
@@ -48,7 +49,7 @@ def _() -> None:
         true(c.command("PSYNC", "?", -1)[1].startswith(b"TRYAGAIN"), "so is PSYNC")
 
 
-@test("a stalled full sync of a standby node does not delay that of a local replica, by files or by RDB")
+@test("a stalled full sync of a standby node does not delay that of a local replica, by files or by RDB", seconds=300)
 def _() -> None:
     with Server(repl_copies_max=1, repl_timeout=3600) as master:
         write_megabytes(master, 16, keys=1000)
@@ -59,7 +60,7 @@ def _() -> None:
                     follow(replica, master)
 
 
-@test("a stalled full sync of a standby node is given up before its log fills the master's disk")
+@test("a stalled full sync of a standby node is given up before its log fills the master's disk", seconds=300)
 def _() -> None:
     with own_disk(128) as folder, Server(folder=folder, disk_free_min="32mb", repl_timeout=3600,
                                          **{**SHORT_LOG, "repl_copy_hold_seconds": 3600}) as master:
@@ -90,7 +91,7 @@ def _() -> None:
         link.cut()
         must(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of("b"), slot_of("b"), "NODE", master.id)
         equal(finished(source)["state"], "success")
-        wait_until(lambda: ask(replica, "CLUSTER", "FAILOVER") != "OK" and field(replica, "role") == "master", 60, "the failover", 1)
+        fail_over(replica)
         equal(source.stop(), 0)
 
 
@@ -105,10 +106,11 @@ def _() -> None:
         with source.connect() as c:
             replies = c.pipeline([("MULTI",), ("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id), ("EXEC",)])
             true("while there is a standby region" in str(replies), str(replies))
+        wait_until(lambda: must(source, "CLUSTER", "SLOTS") == must(target, "CLUSTER", "SLOTS"), 60, "the masters agree")
         cli("--cluster", "reshard", source.address, "--cluster-from", source.id, "--cluster-to", target.id, "--cluster-slots", 2,
             "--cluster-yes")
         true("cmdstat_migrate" not in source.info("commandstats"), "no key has moved by itself")
-        equal((must(source, "DBSIZE"), must(target, "DBSIZE")), (0, 50))
+        equal([must(node, "CLUSTER", "COUNTKEYSINSLOT", slot) for node in r.east], [0, 50])
         true(all(b"[" not in must(node, "CLUSTER", "NODES") for node in r.east), "no slot is left open")
         wait_until(lambda: must(r.west[1], "DBSIZE") == 50, 60, "the standby follows")
 

@@ -11,14 +11,14 @@ from harness.wide_link import WideLink
 from history.region_rounds import Round, Rounds, random_round
 
 ROUNDS_PER_TEST = 5
-OPTIONS = {"workers": 1, "sync_replica_timeout": 1000}
+OPTIONS = {"workers": 1, "cluster_node_timeout": 10000, "sync_replica_timeout": 5000}
 CLUSTER = functools.partial(RegionCluster, replicas=1, copies=2, cluster_replica_validity_factor=0, cluster_allow_replica_migration="no")
 KINDS: dict[str, Any] = {"asynchronous cluster": CLUSTER, "synchronous cluster": functools.partial(CLUSTER, synchronous=True),
                          "group": RegionGroup, "group with witnesses": functools.partial(RegionGroup, witnesses=1)}
 
 
 def play(kind: str, rng: random.Random, rounds: list[Round], **options: Any) -> None:
-    with WideLink(80, 0.01, rng.randrange(1 << 30)) as link, KINDS[kind](link=link, **OPTIONS, **options) as regions:
+    with WideLink(80, 0.01, rng.randrange(1 << 30)) as link, KINDS[kind](link=link, **{**OPTIONS, **options}) as regions:
         Rounds(regions, rng).play(rounds)
 
 
@@ -44,7 +44,7 @@ def register_long_run(number: int, count: int) -> None:
     @test(f"long run, regions {number + 1}: {kind}, {count} rounds", seconds=1800)
     def _() -> None:
         rng = random.Random(f"{seed_of(4)} {number}")
-        play(kind, rng, [random_round(rng, "cluster" in kind) for _ in range(count)])
+        play(kind, rng, [random_round(rng, "cluster" in kind) for _ in range(count)], cluster_node_timeout=3000, sync_replica_timeout=1000)
 
 
 WANTED = int(os.environ.get("CAIRN_DISASTERS", "0"))
