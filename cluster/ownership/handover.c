@@ -11,6 +11,7 @@
 #include "cluster/failover/state.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/region/region_state.h"
 #include "cluster/sync/ledger_rules.h"
 
 enum {
@@ -65,6 +66,12 @@ enum handover_problem handover_may_arrive(const struct cluster *core, const stru
         return HANDOVER_NOT_ME;
     if (!node_is_master(core->myself) || node_is_standby(core->myself))
         return HANDOVER_NO_MASTER;
+    /* With slots it would be an ordinary master again, and the keys of an abandoned generation would count as the cluster's. */
+    for (unsigned s = 0; s < SLOTS && core->region->displaced; s++) {
+        *slot = (slot_t)s;
+        if (cluster_slot_keys(core, *slot) > 0)
+            return HANDOVER_HAS_KEYS;
+    }
     for (size_t i = 0; i < h->slot_count && problem == HANDOVER_FINE; i++) {
         *slot = h->slots[i];
         problem = slot_problem(core, h, *slot);
