@@ -23,7 +23,7 @@ FIRST_SEEDS = {("--sync", "ack_any_term"): 328, ("--sync", "no_lease"): 389, ("-
                ("--last-copy", 2): 161, ("--moving", 4096): 1087, ("--regions", "old_generation_counts"): 4,
                ("--regions", "standby_stands"): 5, ("--regions", "surplus_kept"): 3, ("--regions", "oldest_copy"): 4,
                ("--regions", "no_wait"): 3, ("--regions", "no_refetch"): 11, ("--regions --group", "no_catch_up"): 3,
-               ("--regions --group", "promise_forgotten"): 9}
+               ("--regions --group", "promise_forgotten"): 25}
 
 # What is shown, the mode, and the last seed of the standard tier and of the extended tier.
 RANGES = [

@@ -34,6 +34,14 @@ static unsigned some_of(struct scene *scene, unsigned kinds)
     return kinds;
 }
 
+/* Some seconds with some of the `optional` kinds of turmoil, and all of the `certain` ones. */
+static void disturb(struct scene *scene, unsigned optional, unsigned certain)
+{
+    const msec_t duration_ms = some_seconds(scene);
+
+    turmoil_run(scene, some_of(scene, optional) | certain, duration_ms);
+}
+
 static void note_longest(long long *longest, msec_t duration_ms)
 {
     *longest = duration_ms > *longest ? duration_ms : *longest;
@@ -197,13 +205,18 @@ static void play_lost_coordinator(struct scene *scene)
 
 static void play_faults(struct scene *scene)
 {
-    turmoil_run(scene, some_of(scene, TURMOIL_LOCAL | TURMOIL_LINK | TURMOIL_COPIES) | TURMOIL_MOVES, 2 * some_seconds(scene));
+    const msec_t duration_ms = 2 * some_seconds(scene);
+
+    turmoil_run(scene, some_of(scene, TURMOIL_LOCAL | TURMOIL_LINK | TURMOIL_COPIES) | TURMOIL_MOVES, duration_ms);
 }
 
 static void play_commands(struct scene *scene)
 {
-    for (unsigned i = 0; i < 3; i++)
-        turmoil_run(scene, (unsigned)scene_below(scene, TURMOIL_COMMANDS) | TURMOIL_COMMANDS, some_seconds(scene));
+    for (unsigned i = 0; i < 3; i++) {
+        const msec_t duration_ms = some_seconds(scene);
+
+        turmoil_run(scene, (unsigned)scene_below(scene, TURMOIL_COMMANDS) | TURMOIL_COMMANDS, duration_ms);
+    }
 }
 
 /* ---- Disasters ---- */
@@ -252,6 +265,7 @@ static bool promote(struct scene *scene, unsigned coordinator, bool has_losses)
     const struct cluster *core = server_core(&scene->servers[coordinator]);
 
     for (unsigned i = 0; i < PROMOTION_TRIES && node_is_standby(core->myself); i++) {
+        history_run_for(scene, i > 0 ? scene->node_timeout_ms : 0);
         regions_command(scene, coordinator, (struct promotion_event){.op = PROMOTION_PROMOTE, .force = has_losses && i > 0});
         conditions_await(scene, "PROMOTE", SETTLE_MS, conditions_idle);
     }
@@ -298,7 +312,7 @@ static void bring_back(struct scene *scene)
     scene->regions.turmoil.lost = 0;
     turmoil_end(scene);
     if (scene_one_in(scene, 2)) {
-        turmoil_run(scene, some_of(scene, TURMOIL_LOCAL | TURMOIL_MOVES), some_seconds(scene));
+        disturb(scene, TURMOIL_LOCAL | TURMOIL_MOVES, 0);
         turmoil_end(scene);
     }
     raise_old_epochs(scene);
@@ -319,7 +333,7 @@ static bool survive_disaster(struct scene *scene, msec_t lead_ms)
     coordinator = regions_any_node(scene, 1 - regions_active(scene));
     strike(scene, regions_active(scene));
     if (is_interrupted)
-        turmoil_run(scene, some_of(scene, TURMOIL_LOCAL) | TURMOIL_COMMANDS, some_seconds(scene));
+        disturb(scene, TURMOIL_LOCAL, TURMOIL_COMMANDS);
     if (has_losses)
         lose_others(scene, coordinator);
     turmoil_end(scene);
