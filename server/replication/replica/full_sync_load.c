@@ -29,6 +29,7 @@
 #include "server/replication/replica/repl_release.h"
 #include "server/replication/replica/repl_rewind.h"
 #include "server/replication/replica/replica_priv.h"
+#include "server/replication/state/repl_region.h"
 #include "server/replication/wire/rewind_message.h"
 #include "server/run/waiting.h"
 #include "server/script/library.h"
@@ -294,11 +295,15 @@ static void notify_clients(struct node *n)
 
 static enum err stage_libraries(struct load *l)
 {
-    struct node *n = l->wire->repl->node;
+    struct repl *r = l->wire->repl;
+    struct node *n = r->node;
 
     l->libraries_refused = !l->by_rewind && libraries_compile(n, &l->libraries, &l->compiled) != OK;
     if (l->libraries_refused)
         log_event(LOG_WARNING, "primary_copy_functions_refused error=\"%s\"", err_text());
+    /* Other standby nodes may give up their slots for this copy, so it must be complete. */
+    if (l->libraries_refused && repl_region(r).standby && !atomic_load(&r->settings.skips_unapplied))
+        return err_set(ERR_INVALID, "a function library of the master does not load here; see replica-skip-unapplied");
     return libraries_stage(n, l->compiled);
 }
 
