@@ -176,6 +176,9 @@ static enum err go_on(struct repl_wire *w, const char *replid, const struct repl
         TRY(wal_history_adopt(r->wal, replid));
         repl_drop_replicas(r); /* they hear of the new id by +CONTINUE */
     }
+    /* A full sync that was completed after a restart has left the log without its ancestors. */
+    if (h.ancestors_count == 0 && primary->known && primary->history.ancestors_count > 0 && strcmp(primary->history.replid, h.replid) == 0)
+        TRY(wal_history_inherit(r->wal, &primary->history));
     receive_discard(r->replica->receive);
     log_event(LOG_NOTICE, "primary_continues offset=%llu", (unsigned long long)wal_tail(r->wal));
     return repl_stream_run(w, primary);

@@ -31,6 +31,10 @@ def held(node: RegionNode) -> int:
     return int(node.info("region")["region_held_slots"])
 
 
+def ancestors(node: RegionNode) -> str:
+    return str(node.info("replication")["master_ancestors"])
+
+
 def has_key(node: RegionNode, key: str) -> bool:
     return bool(must(node, "CLUSTER", "COUNTKEYSINSLOT", slot_of(key)))
 
@@ -189,6 +193,7 @@ def crash_in_exchange(r: RegionCluster, trigger: pathlib.Path, sync: int) -> boo
     for node in r.east:
         node.resume()
     check_copies(r)
+    equal(sorted(map(ancestors, r.west)), sorted(map(ancestors, r.east)), "the ancestors of the logs")
     return has_crashed or r.standby_of(former) is victim
 
 
@@ -199,6 +204,10 @@ def _() -> None:
     r.west[0].env = {"LD_PRELOAD": shared_library("slow_sync"), "SLOW_SYNC_FILE": str(trigger)}
     with r:
         must(r.east[0], "FUNCTION", "LOAD", "#!lua name=first\nredis.register_function('first', function() return 1 end)")
+        for _ in range(2):
+            r.switchover()
+            r.wait_caught_up()
+        true(all(map(ancestors, r.east)), "the switchovers have given the logs ancestors")
         fill(r)
         last = next(sync for sync in itertools.count(1, SYNC_STEP) if not crash_in_exchange(r, trigger, sync))
         true(last > 1, "the node has crashed at least once")
