@@ -227,6 +227,19 @@ START_TEST(standby__a_spare_moves_before_a_surplus_copy_and_the_last_copy_stays)
 }
 END_TEST
 
+START_TEST(standby__the_wait_for_one_shard_does_not_count_for_another)
+{
+    sites_add_replica(&s, WEST_OTHER, EAST);
+    world_lose(s.world, WEST + 1, WORLD_KILLED);
+    sites_run(&s, SITES_SETTLE_MS);
+    sites_command_on(&s, WEST + 2, CLUSTER_CMD_REPLICATE, EAST + 1);
+    sites_run(&s, 1500);
+    ck_assert(sites_follows(&s, WEST, EAST) && sites_follows(&s, WEST_OTHER, EAST));
+    sites_run(&s, SITES_SETTLE_MS);
+    ck_assert(sites_follows(&s, WEST, EAST + 2) != sites_follows(&s, WEST_OTHER, EAST + 2));
+}
+END_TEST
+
 START_TEST(standby__nodes_that_join_during_a_cut_meet_after_it)
 {
     sites_cut(&s);
@@ -285,6 +298,7 @@ int main(void)
     tcase_add_test(tests, standby__a_master_that_has_lost_its_data_does_not_serve_beside_the_only_copy);
     tcase_add_test(tests, standby__a_spare_takes_neither_slots_nor_replicas);
     tcase_add_test(tests, standby__a_spare_moves_before_a_surplus_copy_and_the_last_copy_stays);
+    tcase_add_test(tests, standby__the_wait_for_one_shard_does_not_count_for_another);
     tcase_add_test(tests, standby__nodes_that_join_during_a_cut_meet_after_it);
     tcase_add_loop_test(tests, standby__does_not_bring_back_a_node_that_was_forgotten_during_a_cut, 0, 2);
     tcase_add_test(tests, standby__published_messages_beyond_the_window_are_dropped_only_between_the_regions);
