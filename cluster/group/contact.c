@@ -124,6 +124,7 @@ static void forget_link(struct cluster *c, struct contact *k)
     c->group->review_due |= k->state != CONTACT_SILENT;
     k->link = CLUSTER_LINK_NONE;
     k->connected = false;
+    k->news_version = 0;
     k->state = CONTACT_SILENT;
 }
 
@@ -178,7 +179,11 @@ void contact_on_news(struct cluster *c, const struct hello *h)
     for (unsigned i = 0; i < c->group->contact_count; i++) {
         struct contact *k = &c->group->contacts[i];
 
-        k->ask_due |= k->hello.run == h->run && k->hello.version < h->version;
+        /* A question is a hello too. If news were followed up more than once, two nodes would ask each other until an answer arrives. */
+        if (k->hello.run == h->run && k->hello.version < h->version && k->news_version < h->version) {
+            k->news_version = h->version;
+            k->ask_due = true;
+        }
     }
 }
 

@@ -22,7 +22,8 @@ struct contact {
     bool connected;
     msec_t waiting_since; /* for the connection or for an answer; 0: nothing is outstanding */
     msec_t asked_at;
-    bool ask_due; /* it gets a PING at the end of this step */
+    bool ask_due;          /* it gets a PING at the end of this step */
+    uint64_t news_version; /* the newest version of its hello that has caused a question on this link */
 
     enum contact_state state;
     char id[CLUSTER_ID_SIZE + 1]; /* of the sender of `hello`; "": there has been none */

@@ -1,6 +1,7 @@
 /*
  * test_group.c - replica groups: their directives, what stops a founding and how that is reported, and changes of nodes and masters.
  */
+#include "cluster/model/codec.h"
 #include "group_net.h"
 #include "tests/unit/suite.h"
 
@@ -356,6 +357,36 @@ START_TEST(copy__of_a_running_nodes_directory_joins_as_a_new_node)
 }
 END_TEST
 
+static bool is_pong(const struct net_event *event)
+{
+    struct codec_header header;
+
+    if (event->type != CLUSTER_EVENT_MESSAGE)
+        return false;
+    codec_read_header(buf_slice(&event->bytes), &header);
+    return header.type == CODEC_PONG;
+}
+
+START_TEST(news__causes_no_endless_questions_while_the_answers_are_missing)
+{
+    const struct cluster_event change = {.type = CLUSTER_EVENT_CONFIG, .config = &net.hosts[A].options.config};
+
+    start("abc");
+    config_of(A)->bootstrap = !config_of(A)->bootstrap;
+    net_ask(&net, A, change);
+    net_tick(&net, A);
+    for (unsigned messages = 0; net.head != net.tail; messages++) {
+        ck_assert_uint_lt(messages, 100);
+        if (is_pong(&net.queue[net.head % NET_QUEUE_MAX]))
+            buf_free(&net.queue[net.head++ % NET_QUEUE_MAX].bytes);
+        else
+            net_deliver(&net);
+    }
+    net_run(&net, SETTLE_MS);
+    assert_complete("abc", 3);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -378,5 +409,6 @@ int main(void)
     tcase_add_test(tests, list__without_the_master_makes_it_hand_over_and_leave);
     tcase_add_test(tests, list__that_makes_a_data_node_a_witness_takes_effect_when_it_is_emptied);
     tcase_add_loop_test(tests, copy__of_a_running_nodes_directory_joins_as_a_new_node, 0, 2);
+    tcase_add_test(tests, news__causes_no_endless_questions_while_the_answers_are_missing);
     return suite_run("group", tests);
 }
