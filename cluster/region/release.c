@@ -38,9 +38,14 @@ static void select_waiting(const struct release_region *r, enum release_wait lea
 /*
  * Two copies of a shard stop at the same mark, and one of them may have to fetch the shard that they wait for. An equal stamp is enough
  * for that if its holder has seen this wait while it had no copy waiting itself. To do the same, it would need a still later answer.
+ * Nodes of one master break no tie: each would then have the newest state of some slots, and a promotion would divide their shard.
  */
-static bool wins_ties(const struct release_note *holder, const struct release_note *waiter)
+static bool wins_ties(const struct release_node *holding, const struct release_node *waiting)
 {
+    const struct release_note *holder = holding->note, *waiter = waiting->note;
+
+    if (holding->owned != NULL && holding->owned == waiting->owned)
+        return false;
     return waiter->wait >= RELEASE_RECEIVED && holder->wait < RELEASE_RECEIVED && holder->seen != 0 && holder->seen == waiter->id;
 }
 
@@ -56,7 +61,7 @@ static bool find_needed(const struct release_region *r, size_t who, const bool *
         if (i == who || n->note == NULL)
             continue;
         if (!n->is_damaged)
-            is_left = holdings_subtract(&rest, &n->note->held, who == 0 && wins_ties(n->note, r->nodes[0].note));
+            is_left = holdings_subtract(&rest, &n->note->held, who == 0 && wins_ties(n, &r->nodes[0]));
         if (switching != NULL && switching[i])
             is_left = holdings_subtract(&rest, &n->note->next, false);
     }

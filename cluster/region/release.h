@@ -53,7 +53,7 @@ bool release_note_parse(struct slice text, struct release_note *out) WARN_UNUSED
 /* One standby node as the deciding node sees it. */
 struct release_node {
     const struct release_note *note; /* NULL: it has not been heard lately */
-    const uint8_t *owned;            /* the slots of its master in the slot map; NULL: it has no master */
+    const uint8_t *owned;            /* the slots of its master in the slot map, at one address for each master; NULL: it has no master */
     bool is_damaged;                 /* its present data is no substitute for another node's */
     bool is_advancing;               /* its stamp has grown lately */
 };

@@ -104,6 +104,19 @@ START_TEST(copy__switches_at_once_when_a_stream_with_equal_stamps_has_seen_it_wa
 }
 END_TEST
 
+START_TEST(copy__does_not_leave_slots_to_an_equal_copy_of_the_same_master)
+{
+    const struct release_note first = {.held = parsed("1.5.5=0-9"), .wait = RELEASE_RECEIVED, .id = 7, .next = parsed("1.9.9=0-4")};
+    const struct release_note second = {.held = first.held, .wait = RELEASE_STREAM, .id = 8, .next = parsed("1.6.6=0-4"), .seen = 7};
+    const uint8_t *owned = first.next.parts[0].slots;
+    const struct release_node nodes[] = {{.note = &first, .owned = owned}, {.note = &second, .owned = owned}};
+    struct release_decision decision;
+
+    release_decide(&(struct release_region){.nodes = nodes, .count = 2}, &decision);
+    ck_assert_int_eq(decision.verdict, RELEASE_WAIT);
+}
+END_TEST
+
 /* ---- A master ---- */
 
 struct master {
@@ -256,6 +269,7 @@ int main(void)
     tcase_add_test(tests, change__gives_up_a_slot_that_vanishes_or_whose_stamp_falls);
     tcase_add_test(tests, change__keeps_more_leaving_slots_than_there_are_parts);
     tcase_add_loop_test(tests, copy__switches_at_once_when_a_stream_with_equal_stamps_has_seen_it_wait, 0, 2);
+    tcase_add_test(tests, copy__does_not_leave_slots_to_an_equal_copy_of_the_same_master);
     tcase_add_test(tests, master__marks_an_arriving_slot_in_the_step_of_its_claim);
     tcase_add_test(tests, master__keeps_the_stamp_of_a_leaving_slot_until_it_stays);
     tcase_add_loop_test(tests, master__marks_only_the_loss_of_a_slot_during_a_pause_with_or_without_keys, 0, 2);
