@@ -145,6 +145,7 @@ class Rounds:
         self._note(plans[-1])
         promised = min(int(ms) for ms in re.findall(r"data_time_ms=(\d+)", plans[-1])) / 1000
         self._note(regions.promote())
+        self._count_shards()
         regions.settle(regions.active)
         self.writers.wait_for_writes()
         self._note("the old region returns")
@@ -152,6 +153,13 @@ class Rounds:
         regions.start(self.rng.sample(regions.standby, len(regions.standby)))
         regions.settle()
         self.losses.append(Loss({node.address for node in regions.standby}, max(self.replicated, promised), now()))
+
+    def _count_shards(self) -> None:
+        """A promotion divides a shard if two of its copies each have the newest state of some slots."""
+        if self.is_cluster:
+            shards = int(wait_until(self.regions.active[0].state, 60, "the coordinator answers")["cluster_size"])
+            self.counts["divided shards"] += shards - self.regions.shards
+            self.regions.shards = shards
 
     # ---- Checks ----
 
@@ -191,8 +199,11 @@ class Rounds:
 
         def lack() -> str:
             found.update({node: reading for node in nodes if (reading := read_slot(node, tag, self.replicated))})
-            return "" if len(found) >= len(nodes) // self.regions.shards else f"only {[node.address for node in found]} do"
-        wait_for_no(lack, f"all nodes of its shard serve reads of slot {slot_of(tag)}")
+            master = next((node for node in self.regions.masters() if node in found), None)
+            shard = {master, *self.regions.followers(master, nodes)} if master else set(nodes)
+            is_complete = shard <= set(found) and not shard.isdisjoint(self.regions.standby)
+            return "" if is_complete else f"only {[node.address for node in found]} do"
+        wait_for_no(lack, f"all nodes of its shard, in both regions, serve reads of slot {slot_of(tag)}")
         return found
 
     def _saved(self) -> set[int]:

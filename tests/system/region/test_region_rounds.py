@@ -25,7 +25,8 @@ def play(kind: str, rng: random.Random, rounds: list[Round], **options: Any) -> 
 @test("an asynchronous cluster that is cut off during slot moves loses only its latest writes, and none on the way back", seconds=600)
 def _() -> None:
     # On a busy machine a replica might take over by itself, and lose writes at a moment that the checker does not know.
-    play("asynchronous cluster", random.Random(seed_of(1)), [Round("cut", moves=True, laggard=True)], cluster_replica_no_failover="yes")
+    play("asynchronous cluster", random.Random(seed_of(1)), [Round("cut", moves=True, laggard=True)], copies=1,
+         cluster_replica_no_failover="yes")
 
 
 @test("a synchronous cluster that dies during slot moves and a failover loses only its latest writes", seconds=600)
