@@ -372,6 +372,8 @@ static enum err follow(struct stream *st)
 
         if (atomic_load_explicit(&st->repl->unapplied.commands, memory_order_relaxed) != not_applied)
             TRY(repl_unapplied_check(st->repl));
+        if (st->repl->unapplied.needs_full_sync && e == ERR_RANGE) /* the step has given its own reason */
+            return e;
         if (st->repl->unapplied.needs_full_sync || repl_lacks_change(st->repl))
             return err_set(ERR_RANGE,
                            "a change of the master is too large to apply at once, or its result is unclear; a full sync follows");
