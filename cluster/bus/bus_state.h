@@ -21,15 +21,15 @@ struct link {
     link_t id;
     struct node *node; /* outbound: always; inbound: once the sender is known */
     bool connected;
-    bool extensions, takes_ipv4;    /* as in struct node */
-    bool seeks_witnesses;           /* inbound: its last PING had CODEC_MFLAG_WITNESS, so the PONG has it too */
-    bool from_cairn;                /* its last PING or MEET has shown features; the sender may be unknown */
-    msec_t created, data_received;  /* on this link */
-    uint64_t messages;              /* inbound: how many have come */
-    uint64_t pings, pongs;          /* outbound: PINGs and MEETs sent, PONGs that came */
-    uint64_t claim_mark;            /* of them, PINGs from before this node's open claim: claim.h */
-    msec_t asked;                   /* the first PING since the last PONG on it; 0: all are answered */
-    unsigned unanswered;            /* outbound: PINGs and MEETs without their PONG, which come in order */
+    bool extensions, takes_ipv4;   /* as in struct node */
+    bool seeks_witnesses;          /* inbound: its last PING had CODEC_MFLAG_WITNESS, so the PONG has it too */
+    bool from_cairn;               /* its last PING or MEET has shown features; the sender may be unknown */
+    msec_t created, data_received; /* on this link */
+    uint64_t messages;             /* inbound: how many have come */
+    uint64_t pings, pongs;         /* outbound: PINGs and MEETs sent, PONGs that came */
+    uint64_t claim_mark;           /* of them, PINGs from before this node's open claim: claim.h */
+    msec_t asked;                  /* the first PING since the last PONG on it; 0: all are answered */
+    unsigned unanswered;           /* outbound: PINGs and MEETs without their PONG, which come in order */
     struct link_window window;
     struct buf published;           /* while it connects: whole messages, sent when it is up */
     char peer_ip[CLUSTER_IP_SIZE];  /* inbound only */

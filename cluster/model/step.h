@@ -11,11 +11,11 @@
 #include "cluster/model/health.h"
 
 enum {
-    CLUSTER_ID_SIZE = 40,    /* a node id: lower-case hex, on the wire without terminator */
-    CLUSTER_IP_SIZE = 46,    /* an address or a short host name with its terminator, as on the wire */
-    CLUSTER_NAME_SIZE = 256, /* host name, node name, with terminator */
+    CLUSTER_ID_SIZE = 40,     /* a node id: lower-case hex, on the wire without terminator */
+    CLUSTER_IP_SIZE = 46,     /* an address or a short host name with its terminator, as on the wire */
+    CLUSTER_NAME_SIZE = 256,  /* host name, node name, with terminator */
     CLUSTER_REGION_SIZE = 27, /* the name of a region, with terminator */
-    CLUSTER_TICK_MS = 100,   /* the driver's timer */
+    CLUSTER_TICK_MS = 100,    /* the driver's timer */
     CLUSTER_PORT_INCREMENT = 10000,
     CLUSTER_MESSAGE_MAX = 512 * 1024 * 1024 + 4096, /* the longest bus message that is accepted, bytes */
 };
@@ -313,7 +313,7 @@ struct cluster_action {
     int level;
     msec_t until_ms;
     uint64_t offset;
-    const struct sync_view *view; /* borrowed until the next step */
+    const struct sync_view *view;       /* borrowed until the next step */
     const struct region_action *region; /* likewise */
 };
 

@@ -107,8 +107,8 @@ enum err moves_setslot(struct moves *m, struct call *c)
 
     if (!moves_synchronous(m) && !has_standby)
         return ERR_NOT_FOUND;
-    if (c->argc != 5 || !slice_is(c->argv[3], "migrating") || !num_parse_i64(c->argv[2], &slot) || slot < 0 ||
-        slot >= SLOTS || moves_has_slot(m, (slot_t)slot) || !may_begin(m, (slot_t)slot, c->argv[4]))
+    if (c->argc != 5 || !slice_is(c->argv[3], "migrating") || !num_parse_i64(c->argv[2], &slot) || slot < 0 || slot >= SLOTS ||
+        moves_has_slot(m, (slot_t)slot) || !may_begin(m, (slot_t)slot, c->argv[4]))
         return ERR_NOT_FOUND;
     if (c->session->in_exec) /* EXEC holds the cluster service's lock, which the job needs */
         return reply_error(c, "ERR SETSLOT MIGRATING is not allowed inside a transaction %s",
