@@ -171,8 +171,7 @@ static struct step choose(const struct compaction *c, const struct files *all)
     return step;
 }
 
-/* A compaction that fills the disk would make RocksDB refuse all further writes. */
-static enum err check_room(struct store *s, uint64_t bytes)
+enum err compaction_check_room(struct store *s, uint64_t bytes)
 {
     struct statvfs disk;
 
@@ -198,7 +197,7 @@ static enum err run(struct store *s, struct family *f, const struct files *all, 
         if (error != NULL || deletions == 0)
             return store_error(error, "compact");
     }
-    TRY(check_room(s, input_bytes(all, step)));
+    TRY(compaction_check_room(s, input_bytes(all, step)));
     job.names = names = xcalloc(job.count, sizeof *names);
     for (size_t i = 0; i < job.count; i++)
         names[i] = first[i].name;

@@ -69,10 +69,14 @@ enum err store_merge(struct store *s)
 
     for (unsigned uid = 0; uid < atomic_load(&s->families_end) && e == OK; uid++) {
         struct family *f = family_use(s, uid);
+        uint64_t bytes;
 
         if (f == NULL)
             continue;
-        if (merge_bytes(s, f) > 0)
+        bytes = merge_bytes(s, f);
+        if (bytes > 0 && compaction_check_room(s, bytes) != OK) /* slower reads are no failure */
+            err_clear();
+        else if (bytes > 0)
             e = store_error(files_rocksdb_merge(s->db, f->handle), "merge");
         family_unuse(f);
     }

@@ -77,6 +77,9 @@ struct store {
     } orphans;                   /* store_files_tidy */
 };
 
+/* compaction.c. A compaction that fills the disk would make RocksDB refuse all further writes. */
+enum err compaction_check_room(struct store *s, uint64_t bytes) WARN_UNUSED;
+
 /* dense.c */
 void dense_add(struct store *s, unsigned uid, struct slice from, struct slice to);
 void dense_fini(struct store *s);

@@ -1,6 +1,7 @@
 """Deleted data gives its disk space back, by itself and on request."""
 import os
 import subprocess
+import time
 
 from harness.compacting import MB, VALUES, VALUE_BYTES, await_end, await_shrinking, cairn, file_bytes, pour, to_disk, values
 from harness.disk import small_disk
@@ -101,6 +102,7 @@ def _() -> None:
             c.must("COMPACT")
             equal(await_end(server)["compaction_last_status"], "failed")
             true("MB of free disk space" in server.log_tail(), server.log_tail())
+            time.sleep(1)       # a merge of level 0 is due too, and would fill the disk meanwhile
             equal(c.must("SET", "k0", "new"), b"OK")
             os.remove(os.path.join(folder, "filler"))
             c.must("COMPACT")
