@@ -187,13 +187,13 @@ static void enter_generation(struct cluster *c, struct activation *a, msec_t com
     epoch_see(c, a->epoch + a->shard_count);
     place_unnamed_nodes(c, a);
     replace_activation(c, a, committed_at);
+    region_on_generation(c); /* a new record may be saved at once, and nodes.conf must not show the attempt as undecided then */
     forget_elections(c);
     if (takes_roles)
         take_roles(c);
     sync_region_adopt(c, takes_roles || cluster_is_group(c) ? activation_find_shard(&c->region->activation, c->myself->shard_id) : NULL);
     state_begin_generation(c, committed_at);
     c->region->greeting_due = true;
-    region_on_generation(c);
 }
 
 void adoption_commit(struct cluster *c, struct activation *a)
