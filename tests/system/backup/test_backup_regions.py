@@ -22,8 +22,7 @@ class Steps:
         for key in KEYS:
             wait_until(lambda: any(ask(node, "SET", f"{{{key}}}{step}", 1) == "OK" for node in r.masters()), 60, "a master takes the write")
         self.moments[step] = now()
-        written = time.time()
-        wait_until(lambda: [has_archived(node, written) for node in r.masters()] == [True] * r.shards, 60, f"{step} is archived", 0.2)
+        wait_archived(r, step)
 
     def until(self, step: str) -> str:
         return f"--until={self.moments[step]}"
@@ -33,6 +32,11 @@ def has_archived(node: RegionNode, moment: float) -> bool:
     """The log of a master with a standby never rests, so only the time tells what is archived."""
     asked, lag = time.time(), int(node.info("archive")["archive_lag_seconds"])
     return lag >= 0 and asked - (lag + 1) >= moment
+
+
+def wait_archived(r: Regions, what: str) -> None:
+    moment = time.time()
+    wait_until(lambda: [has_archived(node, moment) for node in r.masters()] == [True] * r.shards, 60, f"{what} is archived", 0.2)
 
 
 def expect(repository: Repository, steps: str, *options: str) -> None:
@@ -76,6 +80,7 @@ def split_and_return(r: Regions, repository: Repository) -> None:
     r.exchange_roles()
     r.start(r.west)
     r.wait_caught_up()
+    wait_archived(r, "the time in which the west was down")     # the east's log begins after it, with the rewind
     r.switchover()
     r.settle()
     steps.write(r, "back")
