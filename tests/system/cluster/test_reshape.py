@@ -59,7 +59,7 @@ def discard(c: Cluster, *nodes: Server) -> None:
 def running(*words: object, **variables: str) -> Iterator[Any]:
     command = ["env", "--default-signal=INT", PROGRAM, *map(str, words)]     # A shell ignores that signal for tests in the background.
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          env=environment(**variables), start_new_session=True) as process:
+                          env=environment(**variables), process_group=0) as process:
         try:
             yield process
         finally:

@@ -49,7 +49,7 @@ class Program:
     def start(self) -> None:
         with self.log.open("a") as log:
             self.process = subprocess.Popen(self.command, cwd=self.log.parent, env=self.environment, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, start_new_session=True)
+                                            stderr=log, process_group=0)
 
     def kill(self) -> None:
         with contextlib.suppress(ProcessLookupError):

@@ -107,7 +107,7 @@ def control_plane() -> Iterator[Api]:
         def start(package: str, name: str, *words: str) -> None:
             with open(f"{folder}/{name}.log", "a") as log:
                 process = subprocess.Popen(["setpriv", "--pdeathsig=KILL", peers.program(package, name), *words], cwd=folder,
-                                           env={"PATH": os.defpath, "GOGC": "400"}, stdout=log, stderr=log, start_new_session=True)
+                                           env={"PATH": os.defpath, "GOGC": "400"}, stdout=log, stderr=log, process_group=0)
             stack.callback(process.wait)
             stack.callback(process.kill)
 

@@ -144,7 +144,7 @@ class Pod(threading.Thread):
                   "--inh-caps=-all"]
         words += [re.sub(r"\$\((\w+)\)", lambda name: env.get(name[1], name[0]), word) for word in command]
         return subprocess.Popen(words, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT, text=True,
-                                start_new_session=True)
+                                process_group=0)
 
     def execute(self, *command: str) -> tuple[int, str]:
         """This is `kubectl exec`."""
