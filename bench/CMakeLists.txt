@@ -5,6 +5,8 @@ add_executable(bare bare.c ${CMAKE_SOURCE_DIR}/server/net/ring.c)
 target_link_libraries(bare PRIVATE cairn_base)
 add_executable(disk disk.c)
 target_link_libraries(disk PRIVATE cairn_base)
+add_library(lock_times MODULE lock_times.c)
+target_link_libraries(lock_times PRIVATE cairn_flags ${CMAKE_DL_LIBS})
 add_executable(micro_cold micro/micro_cold.c)
 target_link_libraries(micro_cold PRIVATE cairn_engine_store allocator)
 
