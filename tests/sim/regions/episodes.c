@@ -292,6 +292,8 @@ static void lose_new_master(struct scene *scene)
         return;
     if (master == NULL || server_core(master)->myself->replica_count < scene->min_copies)
         return;
+    if (conditions_active_settled(scene, 0) != NULL) /* a replica may just have migrated here, and cannot be elected yet */
+        return;
     turmoil_lose(scene, master->index);
     conditions_await(scene, "the death of a promoted master", 4 * scene->node_timeout_ms + QUIET_MS, conditions_serving);
 }
