@@ -10,8 +10,8 @@ set(ROCKSDB_ROOT "" CACHE PATH "A RocksDB of your own: its include/ and lib/ are
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release)
 endif()
-# The presets for sanitizers and fuzzers choose flags that compile faster.
-set(CAIRN_OPTIMIZE "-O2 -g" CACHE STRING "The levels of optimization and of debug information")
+# -g1 gives backtraces their functions and lines, and compiles faster than -g. The presets for sanitizers and fuzzers also optimize less.
+set(CAIRN_OPTIMIZE "-O2 -g1" CACHE STRING "The levels of optimization and of debug information")
 set(CMAKE_C_FLAGS_RELEASE "${CAIRN_OPTIMIZE}")
 set(CMAKE_CXX_FLAGS_RELEASE "${CAIRN_OPTIMIZE}")
 
