@@ -65,7 +65,7 @@ def on_node_js(kind, names, servers, fail):
 def in_python(place, fail):
     """place: see python/jobs.py."""
     if any(importlib.util.find_spec(name) is None for name in ("celery", "django_redis", "rq")):
-        skip("Celery, rq or django-redis is not there: tests/run installs them")
+        skip("Celery, rq or django-redis is not there: `tests/run extended` installs them")
     names = ["celery", "django", "redis_py"] + (["rq"] if has("streams") else [])
     run([sys.executable, os.path.join(os.path.dirname(HERE), "python", "applications.py"), str(place), *names],
         dict(os.environ, PYTHONDONTWRITEBYTECODE="1"), fail)

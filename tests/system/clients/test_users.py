@@ -8,9 +8,10 @@ import redis as redis_py
 
 from harness.cluster import Cluster
 from harness.moving import fill, move, same, whole
+from harness.node import modules_with
 from harness.resp import ConnectionLost
-from harness.runner import equal, skip, test, true
-from harness.server import HERE, ROOT, DidNotStart, Server, redis, temporary_folder, wait_until
+from harness.runner import equal, test, true
+from harness.server import HERE, DidNotStart, Server, redis, temporary_folder, wait_until
 
 SUM = {"secret": "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"}
 
@@ -244,9 +245,7 @@ def _():
 
 @test("node-redis' functions for users work")
 def _():
-    modules = os.path.join(ROOT, "build", "node", "node_modules")
-    if shutil.which("node") is None or not os.path.isdir(os.path.join(modules, "redis")):
-        skip("Node.js or node-redis is not there: tests/run installs them")
+    modules = modules_with("redis")
     with Server() as server:
         done = subprocess.run(["node", os.path.join(os.path.dirname(HERE), "node", "users.js"), str(server.port)], capture_output=True,
                               text=True, timeout=60, env=dict(os.environ, NODE_PATH=modules))

@@ -172,7 +172,7 @@ def _() -> None:
     if subject_is_redis():
         skip("Redis has no replica groups")
     if not (HAPROXY and shutil.which("sidekiq") and all(map(importlib.util.find_spec, ("celery", "django_redis", "rq")))):
-        skip("HAProxy, Sidekiq, Celery, rq or django-redis is missing: tests/run installs them")
+        skip("HAProxy, Sidekiq, Celery, rq or django-redis is missing: `tests/run extended` installs them")
     for setting in re.findall(r"`(--without-[^`]+|Worker\([^`]+)`", manual.text_of(PAGE)):
         true(setting in PYTHON_JOBS.read_text(), f"the workers are not started with {setting}")
     ports = {port: free_port() for port in ("6379", "6380", "26379")}

@@ -5,27 +5,29 @@ import shutil
 import subprocess
 from typing import Any, Callable
 
+from harness.node import modules_with
 from harness.runner import equal, skip
-from harness.server import HERE, ROOT, Server, subject_is_redis, wait_until
-
-MODULES = os.path.join(ROOT, "build", "node", "node_modules")
+from harness.server import HERE, Server, subject_is_redis, wait_until
 
 # What read() in node/console_driver.js returns: tables as lists of rows and texts by their ids, figures, rates and the map's colours.
 Page = dict[str, Any]
 
 
-def needs_browser() -> None:
+def needs_browser() -> str:
+    """Returns the folder of the Node.js packages."""
     if subject_is_redis():
         skip("Redis has no console")
-    if shutil.which("chromium") is None or not os.path.isdir(os.path.join(MODULES, "playwright-core")):
-        skip("chromium or playwright-core is not installed")
+    modules = modules_with("playwright-core")
+    if shutil.which("chromium") is None:
+        skip("chromium is not installed")
+    return modules
 
 
 class Browser:
     def __enter__(self) -> "Browser":
         command = ["node", os.path.join(HERE, "..", "node", "console_driver.js"), str(shutil.which("chromium"))]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                        env={**os.environ, "NODE_PATH": MODULES})
+                                        env={**os.environ, "NODE_PATH": needs_browser()})
         return self
 
     def __exit__(self, *_: object) -> None:

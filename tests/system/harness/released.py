@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 from harness import dump
+from harness.peers import refuse_in_first_tier
 from harness.runner import equal, skip
 from harness.server import ROOT, Server, free_port, temporary_folder
 
@@ -132,6 +133,7 @@ def servers(told, *names, binary=None, release=""):
 
 
 def released_server(commit: str = RELEASED) -> str:
+    refuse_in_first_tier("the build of an older release")
     if program := os.environ.get("CAIRN_RELEASED_SERVER"):
         return program
     done = subprocess.run([os.path.join(ROOT, "tests", "released", "build"), commit], capture_output=True, text=True)

@@ -15,8 +15,8 @@ import urllib.parse
 from typing import Callable, Iterator, Optional
 
 from harness import peers
-from harness.runner import skip
-from harness.server import ROOT, forget_folder, free_port, port_is_free, temporary_folder, wait_until
+from harness.node import modules_with
+from harness.server import forget_folder, free_port, port_is_free, temporary_folder, wait_until
 
 KEY, SECRET, BUCKET = "S3RVER", "S3RVER", "backups"
 
@@ -29,11 +29,7 @@ def environment(endpoint: str, secret: str = SECRET) -> dict[str, str]:
 
 
 def program() -> str:
-    for modules in (os.environ.get("CAIRN_NODE_MODULES"), os.path.join(ROOT, "build", "node", "node_modules")):
-        if modules and os.path.exists(os.path.join(modules, ".bin", "s3rver")):
-            return os.path.join(modules, ".bin", "s3rver")
-    skip("s3rver is not installed (npm install in build/node)")
-    return ""
+    return os.path.join(modules_with("s3rver"), ".bin", "s3rver")
 
 
 def signature(method: str, target: str, headers: http.client.HTTPMessage, secret: str) -> str:

@@ -4,7 +4,7 @@ import subprocess
 import time
 
 from harness import http
-from harness.browser import MODULES, needs_browser
+from harness.browser import needs_browser
 from harness.cluster import Cluster
 from harness.runner import equal, test
 from harness.server import HERE, ROOT, Server, wait_until
@@ -14,7 +14,7 @@ PASSWORD = "a:b%\u00e9"
 
 @test("the console shows the cluster to everybody, and a signed-in user moves slots, fails over and saves there")
 def _():
-    needs_browser()
+    modules = needs_browser()
     cluster = Cluster(create=False)
     settings = {"requirepass": PASSWORD, "masterauth": PASSWORD, "maxmemory_policy": "allkeys-lfu"}
     cluster.nodes = [Server(cluster=True, **http.with_port(**settings)) for _ in range(4)]
@@ -41,14 +41,14 @@ def _():
             c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 6000, 6999, "NODE", cluster.id_of(first))
             wait_until(lambda: b"success" in c.must("CLUSTER", "GETSLOTMIGRATIONS")[0], 60, "the slots have moved")
         done = subprocess.run(["node", os.path.join(HERE, "..", "node", "console.js"), str(first.options["metrics_port"]), PASSWORD],
-                              capture_output=True, text=True, timeout=240, env={**os.environ, "NODE_PATH": MODULES})
+                              capture_output=True, text=True, timeout=240, env={**os.environ, "NODE_PATH": modules})
         equal(done.stdout.split(), ["everybody", "users", "phones", "done"], done.stderr)
 
 
 @test("the console's scripts have no type errors")
 def _():
-    needs_browser()
-    done = subprocess.run([os.path.join(MODULES, ".bin", "tsc"), "--noEmit", "--allowJs", "--checkJs", "--strict", "--target", "es2022",
+    modules = needs_browser()
+    done = subprocess.run([os.path.join(modules, ".bin", "tsc"), "--noEmit", "--allowJs", "--checkJs", "--strict", "--target", "es2022",
                            "--module", "es2022", "--lib", "es2023,dom,dom.iterable",
                            os.path.join(ROOT, "server", "http", "console", "main.js")],
                           capture_output=True, text=True, timeout=240)

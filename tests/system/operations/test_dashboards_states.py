@@ -9,11 +9,10 @@ from typing import Any
 
 from harness import http
 from harness.cluster import Cluster
+from harness.node import modules_with
 from harness.prometheus import FOLDER, Prometheus, needs_prometheus
 from harness.runner import equal, skip, test, true
-from harness.server import ROOT, Server, subject_is_redis, temporary_folder, wait_until
-
-MODULES = os.path.join(ROOT, "build", "node", "node_modules")
+from harness.server import Server, subject_is_redis, temporary_folder, wait_until
 
 # Grafana publishes its schema as TypeScript types. Json<T> is T with each enum replaced by its values, as JSON has them. An object
 # literal that is assigned to such a type may have neither missing nor unknown properties.
@@ -46,13 +45,13 @@ def typed_parts(dashboard: Any) -> list[tuple[str, Any]]:
 
 def schema_errors(files: dict[str, Any]) -> dict[str, str]:
     """The TypeScript compiler's complaints about each of the dashboards that has any."""
-    folder = temporary_folder()
-    os.symlink(MODULES, folder + "/node_modules")
+    modules, folder = modules_with("@grafana/schema"), temporary_folder()
+    os.symlink(modules, folder + "/node_modules")
     for name, dashboard in files.items():
         with open(f"{folder}/{name}.ts", "w") as f:
             f.write(TYPES + "".join(f"export const part{i}: Json<{kind}> = {json.dumps(value, indent=1)};\n"
                                     for i, (kind, value) in enumerate(typed_parts(dashboard))))
-    done = subprocess.run([MODULES + "/.bin/tsc", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--lib", "es2022",
+    done = subprocess.run([modules + "/.bin/tsc", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--lib", "es2022",
                            "--module", "es2022", "--moduleResolution", "bundler", "--typeRoots", "none", *(n + ".ts" for n in files)],
                           cwd=folder, capture_output=True, text=True, timeout=240)
     true(done.returncode == 0 or ".ts(" in done.stdout, done.stdout + done.stderr)
@@ -61,8 +60,6 @@ def schema_errors(files: dict[str, Any]) -> dict[str, str]:
 
 @test("the dashboards are valid by Grafana's published schema, which rejects planted mistakes", seconds=300)
 def _() -> None:
-    if not os.path.isdir(MODULES + "/@grafana/schema"):
-        skip("@grafana/schema is not installed")
     mistakes = {"value": ('"colorMode": "background"', '"colorMode": "behind"'), "name": ('"noValue"', '"noValues"'),
                 "missing": ('"schemaVersion": 39, ', "")}
     planted = {name: json.loads(json.dumps(dashboards()["node"]).replace(*change, 1)) for name, change in mistakes.items()}
