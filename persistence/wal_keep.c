@@ -146,6 +146,19 @@ static bool drop_pick(struct wal *wal, struct wal_segment *out, lsn_t *next)
     return drop;
 }
 
+/*
+ * Warns at the first of a series of deleted segments that the standby needs. That segment does not always contain the standby's position,
+ * because a node that has not learned the position since its start uses 0.
+ */
+static void report_standby_release(struct wal *wal, const struct wal_segment *s, lsn_t next)
+{
+    const bool was_needed = standby_needs(wal, s);
+
+    if (was_needed && (!wal->standby_released || s->first <= atomic_load(&wal->standby_from)))
+        log_event(LOG_WARNING, "standby_log_released position=%" PRIu64 ": a standby node before this position needs a full sync", next);
+    wal->standby_released = was_needed;
+}
+
 /* The history file says first that the log begins later; a file that survives the unlink is removed by the next start. */
 static bool drop_one(struct wal *wal)
 {
@@ -173,8 +186,7 @@ static bool drop_one(struct wal *wal)
     pthread_mutex_unlock(&wal->files_lock);
     if ((e = wal->vfs->unlink(wal->vfs->context, path)) != OK && e != ERR_NOT_FOUND)
         log_event(LOG_WARNING, "log_unlink_failed file=%s %s", path, err_text());
-    if (standby_needs(wal, &s) && s.first <= atomic_load(&wal->standby_from))
-        log_event(LOG_WARNING, "standby_log_released position=%" PRIu64 ": a standby node before this position needs a full sync", next);
+    report_standby_release(wal, &s, next);
     if (wal_space_low(wal) || standby_needs(wal, &s))
         wal_space_ask(wal);
     return true;

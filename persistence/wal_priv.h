@@ -99,7 +99,8 @@ struct wal {
 
     /* Under keep_lock */
     pthread_mutex_t keep_lock;
-    size_t presence_turn; /* which of the older segments wal_check_presence looks at next */
+    size_t presence_turn;  /* which of the older segments wal_check_presence looks at next */
+    bool standby_released; /* the standby still needed the last segment that was deleted */
 };
 
 /* The log is of no use any more: tells the hook once. Returns e. */

@@ -149,5 +149,7 @@ def _() -> None:
 
         must(standby, "CONFIG", "SET", "region-log-retention-bytes", "1mb")
         master.kill()
+        needed = offset(standby)
         write_megabytes(standby, 3)
-        wait_until(lambda: "standby_log_released" in log_of(standby), 60, "the limit applies")
+        wait_until(lambda: log_start(standby) > needed, 60, "the limit applies")
+        wait_until(lambda: "standby_log_released" in log_of(standby), 60, "the release is logged")

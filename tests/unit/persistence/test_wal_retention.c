@@ -6,7 +6,9 @@
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/log_listener.h"
 #include "persistence/segment.h"
 #include "tests/unit/suite.h"
 
@@ -168,6 +170,44 @@ START_TEST(wal__gives_the_standby_up_before_space_is_low)
 }
 END_TEST
 
+static void count_release(void *context, const char *text)
+{
+    *(unsigned *)context += strstr(text, "standby_log_released") != NULL;
+}
+
+/* How often the log warns while it is shortened. */
+static unsigned warnings_of(lsn_t from, uint64_t bytes_max)
+{
+    unsigned count = 0;
+
+    log_listener_set(&count, count_release);
+    keep_for_standby(from, bytes_max);
+    log_listener_remove(&count);
+    return count;
+}
+
+START_TEST(wal__warns_once_when_it_passes_the_position_of_the_standby)
+{
+    const uint64_t bytes = fill_unneeded();
+    const lsn_t from = wal_tail(wal) / 4;
+
+    ck_assert_uint_eq(warnings_of(from, bytes), 0);
+    ck_assert_uint_eq(warnings_of(from, bytes / 2), 1);
+    ck_assert_uint_eq(warnings_of(from, 1), 0);
+}
+END_TEST
+
+/* After a restart the position is 0, which lies before the first segment. */
+START_TEST(wal__warns_once_when_the_position_of_the_standby_is_unknown)
+{
+    const uint64_t bytes = fill_unneeded();
+
+    ck_assert_uint_gt(keep_for_standby(wal_tail(wal) / 4, bytes).first, 0);
+    ck_assert_uint_eq(warnings_of(0, bytes / 2), 1);
+    ck_assert_uint_eq(warnings_of(0, 1), 0);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -182,5 +222,7 @@ int main(void)
     tcase_add_test(tests, wal__keeps_what_the_standby_needs_and_no_more);
     tcase_add_test(tests, wal__keeps_at_most_the_limit_for_the_standby);
     tcase_add_test(tests, wal__gives_the_standby_up_before_space_is_low);
+    tcase_add_test(tests, wal__warns_once_when_it_passes_the_position_of_the_standby);
+    tcase_add_test(tests, wal__warns_once_when_the_position_of_the_standby_is_unknown);
     return suite_run("wal_retention", tests);
 }
