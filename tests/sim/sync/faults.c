@@ -89,7 +89,7 @@ static void lose_folder(struct scene *scene, unsigned node)
     crash(scene, node);
     server_lose_data(&scene->servers[node], 0);
     world_wipe(scene->world, node);
-    ledger_persisted(scene, node, slice_of("", 0));
+    ledger_wiped(scene, node);
 }
 
 /* ---- Links ---- */

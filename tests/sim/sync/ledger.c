@@ -147,14 +147,50 @@ static bool keeps_a_member(const struct scene *scene, const struct sync_record *
     return sync_record_find(record, world_node(scene->world, without)->id) == NULL;
 }
 
+static bool survives(const struct scene *scene, const struct sync_record *record, unsigned node, enum loss loss)
+{
+    return keeps_a_member(scene, record, node) && (loss != LOSS_OF_FOLDER || has_majority(scene, record, (int)node));
+}
+
+/* The newest record of the same set among the other nodes, if it is older than this one; NULL otherwise. */
+static const struct sync_record *older_elsewhere(const struct scene *scene, const struct sync_record *record, unsigned without)
+{
+    const struct sync_record *newest = NULL;
+
+    for (unsigned i = 0; i < scene->layout.nodes; i++) {
+        const struct ledger_node *n = &scene->ledger.nodes[i];
+
+        for (unsigned k = 0; k < n->count && i != without; k++)
+            if (n->records[k].origin == record->origin && (newest == NULL || sync_record_compare(&n->records[k], newest) > 0))
+                newest = &n->records[k];
+    }
+    return newest != NULL && sync_record_compare(newest, record) < 0 ? newest : NULL;
+}
+
+void ledger_wiped(struct scene *scene, unsigned node)
+{
+    struct record_ledger *l = &scene->ledger;
+
+    for (unsigned k = 0; k < l->nodes[node].count; k++) {
+        if (older_elsewhere(scene, &l->nodes[node].records[k], node) == NULL)
+            continue;
+        check(l->unsaved_count < LEDGER_RECORDS_MAX);
+        l->unsaved[l->unsaved_count++] = l->nodes[node].records[k];
+    }
+    ledger_persisted(scene, node, slice_of("", 0));
+}
+
 bool ledger_survives_loss(const struct scene *scene, unsigned node, enum loss loss)
 {
-    for (unsigned k = 0; k < scene->ledger.distinct_count; k++) {
-        const struct sync_record *record = scene->ledger.distinct[k];
+    const struct record_ledger *l = &scene->ledger;
+
+    for (unsigned k = 0; k < l->distinct_count + l->unsaved_count; k++) {
+        const struct sync_record *record = k < l->distinct_count ? l->distinct[k] : &l->unsaved[k - l->distinct_count];
+        const struct sync_record *left = loss == LOSS_OF_FOLDER ? older_elsewhere(scene, record, node) : NULL;
 
         if (!ledger_could_win(scene, record))
             continue;
-        if (!keeps_a_member(scene, record, node) || (loss == LOSS_OF_FOLDER && !has_majority(scene, record, (int)node)))
+        if (!survives(scene, record, node, loss) || (left != NULL && !survives(scene, left, node, loss)))
             return false;
     }
     return true;

@@ -21,6 +21,8 @@ struct record_ledger {
     } nodes[SCENE_NODES_MAX];
     const struct sync_record *distinct[SCENE_NODES_MAX * LEDGER_RECORDS_MAX]; /* each version once */
     unsigned distinct_count;
+    struct sync_record unsaved[LEDGER_RECORDS_MAX]; /* were only in a folder that is lost, but may still be on their way to other nodes */
+    unsigned unsaved_count;
 };
 
 enum loss {
@@ -30,8 +32,11 @@ enum loss {
 
 void ledger_fini(struct record_ledger *l);
 
-/* The node has made this nodes.conf durable. An empty one stands for a wiped folder. */
+/* The node has made this nodes.conf durable. */
 void ledger_persisted(struct scene *scene, unsigned node, struct slice nodes_conf);
+
+/* The node has lost its folder. */
+void ledger_wiped(struct scene *scene, unsigned node);
 
 /* The server that has this copy of the data; NULL if the copy is gone. */
 const struct server *ledger_holder(const struct scene *scene, const struct sync_member *member);
@@ -45,7 +50,11 @@ bool ledger_is_stored(const struct scene *scene, const struct sync_record *recor
 /* Whether a member could win a term with this record: that member and a majority of the witnesses exist and have no newer one. */
 bool ledger_could_win(const struct scene *scene, const struct sync_record *record);
 
-/* Whether every record that could win a term now would still have a member and a majority of its witnesses after that loss. */
+/*
+ * Whether every record that could win a term now would still have a member and a majority of its witnesses after that loss. If the only
+ * copy of such a record is in the lost folder, the same must hold for the newest record that is left. The lost record still counts in
+ * later losses, because a message may yet deliver it.
+ */
 bool ledger_survives_loss(const struct scene *scene, unsigned node, enum loss loss);
 
 #endif
