@@ -63,9 +63,11 @@ void outbreak_on_promotion(struct scene *scene, unsigned node)
     o->masters[shard] = node;
     if (!o->checks)
         return;
-    if (o->allowed[shard]-- == 0)
+    if (o->allowed[shard] == 0)
         checker_fail(&scene->checker, "false alarm in shard %u (%s): node %u replaces node %u, which has %s", shard, o->plot->name, node,
                      old->index, sickness_name(old->sickness.kind));
+    else if (world_is_running(scene->world, old->index) || !sickness_was_undetected(&scene->servers[node])) /* (7) */
+        o->allowed[shard]--;
     if (could_send && old->p.view.state == SYNC_OFF && !journal_contains(&scene->servers[node].log, &old->log))
         checker_fail(&scene->checker, "node %u takes over without writes that node %u could have sent", node, old->index);
 }

@@ -9,6 +9,8 @@
  * (4) An asynchronous master acknowledges no write after its successor has been promoted.
  * (5) An asynchronous master that can still send its stream loses no write in the handover.
  * (6) A master with a hung disk and no better copy stays on the bus while other shards hold elections.
+ * (7) One promotion is enough, with one exception. If the master falls silent, a replica whose own stall is still undetected can win the
+ *     election. That replica is then a sick master, and is replaced in turn.
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_OUTBREAK_H
 #define CAIRN_TESTS_SIM_SYNC_OUTBREAK_H

@@ -100,12 +100,25 @@ bool sickness_refuses(const struct server *s, bool is_write)
     return s->p.fenced || (is_write ? kinds[s->sickness.kind].refuses_writes : kinds[s->sickness.kind].refuses_reads);
 }
 
+bool sickness_was_undetected(const struct server *s)
+{
+    return kinds[s->sickness.kind].stall != 0 && (s->p.watchdog.stalls == 0 || s->p.watchdog.stood_first);
+}
+
+static bool is_candidate(const struct server *s)
+{
+    const struct own_election *election = &world_node(s->scene->world, s->index)->core->failover->election;
+
+    return election->sent || election->won;
+}
+
 void sickness_report(struct server *s, struct cluster_replication *r)
 {
     struct watchdog *w = &s->p.watchdog;
     msec_t now = world_now(s->scene->world);
     bool is_full = s->sickness.kind == SICKNESS_DISK_FULL;
 
+    w->stood_first = is_candidate(s) && (w->stalls == 0 || w->stood_first);
     if (w->probe_began == 0)
         w->probe_began = now;
     if (!is_stuck(s, w->probe_began)) {

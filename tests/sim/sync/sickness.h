@@ -34,6 +34,7 @@ struct sickness {
 struct watchdog {
     msec_t probe_began, proof_began; /* 0: none */
     unsigned stalls;
+    bool stood_first; /* the node's present election began before any stall was found */
 };
 
 const char *sickness_name(enum sickness_kind kind);
@@ -46,6 +47,9 @@ void sickness_turn(struct server *s);
 
 /* Runs the watchdog, and adds its findings to the report. */
 void sickness_report(struct server *s, struct cluster_replication *r);
+
+/* Whether the node has a stall that its watchdog had not found yet when the node last stood for election. */
+bool sickness_was_undetected(const struct server *s);
 
 /* Whether a sync of the log that would normally have ended at that time is still running. */
 bool sickness_delays_sync(const struct server *s, msec_t due);
