@@ -2,13 +2,14 @@
 import os
 import shlex
 import threading
-import traceback
 from collections.abc import Callable
 from pathlib import Path
 
+from harness import thread_errors
+
 
 class RemoteShell:
-    """Creates the program `ssh` in a folder. It serves one call at a time, and exits with 1 if the function raises."""
+    """Creates the program `ssh` in a folder. It serves one call at a time, and exits with 1 and fails the test if the function raises."""
 
     def __init__(self, folder: str, run: Callable[[str, str], None]) -> None:
         self.program, self.requests, self.replies = (Path(folder, name) for name in ("ssh", "ssh-requests", "ssh-replies"))
@@ -28,8 +29,8 @@ class RemoteShell:
                 try:
                     run(host.removeprefix("root@"), command)
                     replies.write(b"0\n")
-                except Exception:
-                    traceback.print_exc()
+                except Exception as e:
+                    thread_errors.report(e)
                     replies.write(b"1\n")
 
     def close(self) -> None:
