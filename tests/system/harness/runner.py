@@ -18,7 +18,7 @@ import signal
 import sys
 import traceback
 
-from harness import costs, lanes
+from harness import costs, lanes, thread_errors
 
 _IMPORT_OF_TESTS = re.compile(r"\n *(?:from|import) [\w., ]*\btest_\w+")
 
@@ -91,7 +91,8 @@ def _run_one(each):
     signal.signal(signal.SIGALRM, _alarm)
     signal.alarm(2 * each.seconds)      # twice: the machine may be a slow one
     try:
-        each.run()
+        with thread_errors.fail_test():
+            each.run()
         result, detail = "passed", ""
     except Skipped as e:
         result, detail = "skipped", str(e)
