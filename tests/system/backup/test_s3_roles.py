@@ -1,22 +1,21 @@
 """The credentials of a pod's role, from mocks of STS and of the container's agent. Every endpoint here leads to loopback."""
 import contextlib
-import http.server
 import json
-import threading
 import urllib.parse
 from typing import Iterator
 
+from harness.mock_server import HttpHandler, MockServer
 from harness.runner import equal, test, true
 from harness.s3_credentials import NO_KEYS, await_round, issue, section, used_with, write
-from harness.s3_mock import Listener, Mock, element
-from harness.server import Server, free_port
+from harness.s3_mock import Mock, element
+from harness.server import Server
 from harness.snapshots import archiving
 
 ROLE = "arn:aws:iam::123456789012:role/back+up"
 PROOF = "hush+/= &."                      # a token is this text and the name of the key that it gets
 
 
-class Issuer(http.server.BaseHTTPRequestHandler):
+class Issuer(HttpHandler):
     mock: Mock
     faults: list[tuple[int, str]]         # the next responses
 
@@ -41,21 +40,14 @@ class Issuer(http.server.BaseHTTPRequestHandler):
         keys = self.keys_for(self.headers["Authorization"])
         self.answer(json.dumps({name.removeprefix("Session"): value for name, value in keys.items()}))
 
-    def log_message(self, *_: object) -> None:
-        pass
-
 
 @contextlib.contextmanager
 def pod(mock: Mock, faults: list[tuple[int, str]]) -> Iterator[tuple[dict[str, str], dict[str, str]]]:
     """The variables that EKS sets for a web identity, and those for its agent."""
-    with Listener(("127.0.0.1", free_port()), type("BoundIssuer", (Issuer,), {"mock": mock, "faults": faults})) as listener:
-        threading.Thread(target=listener.serve_forever, args=(0.02,), daemon=True).start()
-        url, token = f"http://127.0.0.1:{listener.server_port}", write(mock, "token", PROOF + "FIRST\n")
-        try:
-            yield (NO_KEYS | {"AWS_ENDPOINT_URL_STS": url, "AWS_ROLE_ARN": ROLE, "AWS_WEB_IDENTITY_TOKEN_FILE": token},
-                   NO_KEYS | {"AWS_CONTAINER_CREDENTIALS_FULL_URI": url + "/v1", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": token})
-        finally:
-            listener.shutdown()
+    with MockServer(type("BoundIssuer", (Issuer,), {"mock": mock, "faults": faults})) as issuer:
+        url, token = f"http://127.0.0.1:{issuer.port}", write(mock, "token", PROOF + "FIRST\n")
+        yield (NO_KEYS | {"AWS_ENDPOINT_URL_STS": url, "AWS_ROLE_ARN": ROLE, "AWS_WEB_IDENTITY_TOKEN_FILE": token},
+               NO_KEYS | {"AWS_CONTAINER_CREDENTIALS_FULL_URI": url + "/v1", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": token})
 
 
 def refusal(status: int, code: str) -> tuple[int, str]:

@@ -2,11 +2,11 @@
 import contextlib
 import os
 import socket
-import threading
 
 from harness.certificates import certificate, cli_words
 from harness.cluster import Cluster
 from harness.cluster_tool import tool
+from harness.migrate import Speaker
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
 from harness.runner import equal, skip, test, true
@@ -98,14 +98,8 @@ def _() -> None:
 
 def run_on_reply(command: str, reply: bytes) -> str:
     """Runs the tool against a server that sends these bytes and closes the connection. The tool must fail."""
-    def serve() -> None:
-        with listener.accept()[0] as connection:
-            connection.recv(1000)
-            connection.sendall(reply)
-
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        threading.Thread(target=serve, daemon=True).start()
-        return tool(command, f"127.0.0.1:{listener.getsockname()[1]}", status=1)
+    with Speaker(reply) as server:
+        return tool(command, f"127.0.0.1:{server.port}", status=1)
 
 
 @test("cairn-cluster verify fails if the list of nodes is cut off, or if a replica has lost its address")

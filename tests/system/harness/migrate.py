@@ -1,34 +1,19 @@
 """migrate.py - a MIGRATE on a thread, and a target that gives a prepared reply."""
-import socket
 import threading
 
+from harness.mock_server import Client, MockServer
 from harness.moving import as_text
 from harness.runner import true
 
 
-class Speaker:
-    """Says its piece to everybody who says something, and hangs up."""
+class Speaker(MockServer):
+    """Answers the first bytes of each client with the same reply, and closes the connection."""
 
-    def __init__(self, speech):
-        self.speech, self.listener = speech, socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.run, daemon=True).start()
-
-    def run(self):
-        try:
-            while True:
-                link, _ = self.listener.accept()
-                with link:
-                    link.recv(65536)
-                    link.sendall(self.speech)
-        except OSError:
-            pass
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.listener.close()
+    def __init__(self, speech: bytes) -> None:
+        def answer(client: Client) -> None:
+            client.recv(65536)
+            client.sendall(speech)
+        super().__init__(answer)
 
 
 class Mover(threading.Thread):

@@ -7,14 +7,13 @@ import contextlib
 import hashlib
 import hmac
 import http.client
-import http.server
 import os
 import subprocess
-import threading
 import urllib.parse
 from typing import Callable, Iterator, Optional
 
 from harness import peers
+from harness.mock_server import HttpHandler, MockServer
 from harness.node import modules_with
 from harness.server import forget_folder, free_port, port_is_free, temporary_folder, wait_until
 
@@ -48,7 +47,7 @@ def signature(method: str, target: str, headers: http.client.HTTPMessage, secret
     return hmac.new(key, text.encode(), hashlib.sha256).hexdigest()
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
+class Handler(HttpHandler):
     protocol_version = "HTTP/1.1"
     s3: "S3"
 
@@ -58,11 +57,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if name.lower() not in ("content-length", "connection", "transfer-encoding", "date", "server"):
                 self.send_header(name, value)
         self.send_header("Content-Length", str(len(body)))
-        try:
-            self.end_headers()
-            self.wfile.write(body)
-        except OSError:             # the client was killed
-            self.close_connection = True
+        self.end_headers()
+        self.wfile.write(body)
 
     def forward(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
@@ -89,9 +85,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_PUT = do_POST = do_DELETE = forward
 
-    def log_message(self, *_: object) -> None:
-        pass
-
 
 class S3:
     """fault(number of the request): "" none, "cut", or the error code of a 503."""
@@ -106,14 +99,11 @@ class S3:
         self.process = subprocess.Popen([program(), "-d", self.folder, "-a", "127.0.0.1", "-p", str(self.inner), "--no-vhost-buckets",
                                          "--silent", "--configure-bucket", BUCKET], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         wait_until(lambda: not port_is_free(self.inner), 60, "s3rver listens")
-        handler = type("BoundHandler", (Handler,), {"s3": self})
-        self.proxy = http.server.ThreadingHTTPServer(("127.0.0.1", self.port), handler)
-        threading.Thread(target=self.proxy.serve_forever, daemon=True).start()
+        self.proxy = MockServer(type("BoundHandler", (Handler,), {"s3": self}), self.port)
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.proxy.shutdown()
-        self.proxy.server_close()
+        self.proxy.close()
         self.process.kill()
         self.process.wait()
         forget_folder(self.folder)

@@ -6,7 +6,6 @@ short pages, and continuation tokens that need escaping in XML and in URLs.
 import base64
 import dataclasses
 import hashlib
-import http.server
 import os
 import ssl
 import threading
@@ -17,6 +16,7 @@ from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
 from harness import s3
+from harness.mock_server import HttpHandler, MockServer
 from harness.server import free_port, temporary_folder
 from harness.snapshots import Repository, need_tool
 
@@ -75,9 +75,8 @@ def operation_of(method: str, name: str, query: dict[str, str]) -> str:
     return {"GET": "GetObject", "PUT": "PutObject", "DELETE": "DeleteObject"}[method] if name else "ListObjectsV2"
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
+class Handler(HttpHandler):
     protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
     mock: "Mock"
 
     def refusal(self, request: Request) -> Optional[Response]:
@@ -115,14 +114,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_PUT = do_POST = do_DELETE = serve
 
-    def log_message(self, *_: object) -> None:
-        pass
-
-
-class Listener(http.server.ThreadingHTTPServer):
-    def handle_error(self, *_: object) -> None:
-        """Clients are killed, and refuse certificates."""
-
 
 class Mock:
     """fault(request) may return a response in place of the right one, which execute(request) gives."""
@@ -134,21 +125,19 @@ class Mock:
         self.keys = {s3.KEY: (s3.SECRET, "", float("inf"))}         # key: secret, session token, expiry
         self.fault: Callable[[Request], Optional[Response]] = lambda request: None
         self.lock, self.port, self.home = threading.Lock(), free_port(), temporary_folder("cairn-home")
-        self.listener = Listener(("127.0.0.1", self.port), type("BoundHandler", (Handler,), {"mock": self}))
+        self.tls: Optional[ssl.SSLContext] = None
         if certificate is not None:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(*certificate)
-            self.listener.socket = context.wrap_socket(self.listener.socket, server_side=True, do_handshake_on_connect=False)
+            self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            self.tls.load_cert_chain(*certificate)
         self.url = f"{'https' if certificate else 'http'}://127.0.0.1:{self.port}"
         self.environment = s3.environment(self.url) | {"HOME": self.home, "AWS_CONFIG_FILE": "", "AWS_SHARED_CREDENTIALS_FILE": ""}
 
     def __enter__(self) -> "Mock":
-        threading.Thread(target=self.listener.serve_forever, args=(0.02,), daemon=True).start()
+        self.server = MockServer(type("BoundHandler", (Handler,), {"mock": self}), self.port, self.tls)
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.listener.shutdown()
-        self.listener.server_close()
+        self.server.close()
 
     def repository(self, folder: str = "cairn", **environment: str) -> Repository:
         need_tool()

@@ -1,10 +1,9 @@
 """A master that sends garbage, and garbage sent to a master."""
 import random
-import socket
-import threading
 import time
 
 from harness.features import needs
+from harness.mock_server import MockServer
 from harness.random_commands import Commands
 from harness.resp import ConnectionLost, encode, plain
 from harness.runner import equal, test, true
@@ -12,14 +11,12 @@ from harness.seed import seed_of
 from harness.server import Server, subject_is_redis
 
 
-class Liar(threading.Thread):
+class Liar(MockServer):
     """A master that shakes hands and then sends a stream with bytes changed, cut and doubled."""
 
     def __init__(self, rng):
-        super().__init__(daemon=True)
         self.rng, self.offset, self.links = rng, 0, 0
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
+        super().__init__(self.talk)
 
     def mutated(self, data):
         data = bytearray(data)
@@ -43,7 +40,8 @@ class Liar(threading.Thread):
         link.sendall(self.mutated(text) if self.rng.random() < odds else text)
 
     def talk(self, link):
-        link.settimeout(1)
+        self.links += 1
+        link.socket.settimeout(1)
         got = b""
         for answer in (b"+PONG\r\n", b"+OK\r\n", b"+OK\r\n", None):
             while not got.endswith(b"\r\n"):
@@ -65,22 +63,6 @@ class Liar(threading.Thread):
                 words = [encode(["MULTI"])] + words + [encode(["EXEC"])]
             self.say(link, b"".join(words), 0.05)
 
-    def run(self):
-        while True:
-            try:
-                link, _ = self.listener.accept()
-            except OSError:
-                return
-            self.links += 1
-            threading.Thread(target=self.serve, args=(link,), daemon=True).start()
-
-    def serve(self, link):
-        try:
-            self.talk(link)
-        except (OSError, IndexError):
-            pass
-        link.close()
-
 
 @test("a replica survives a master that sends garbage, and a master garbage in REPLCONF and PSYNC", seconds=120)
 def _():
@@ -88,9 +70,7 @@ def _():
     if subject_is_redis():
         return
     rng = random.Random(seed_of(77))
-    liar = Liar(rng)
-    liar.start()
-    with Server() as server:
+    with Liar(rng) as liar, Server() as server:
         with server.connect() as c:
             c.must("SET", "mine", "yes")
             end = time.monotonic() + 60
@@ -117,4 +97,3 @@ def _():
         equal(server.process.poll(), None, "the server runs")
         with server.connect() as c:
             equal(plain(c.command("GET", "after")), b"yes")
-    liar.listener.close()
