@@ -1,18 +1,27 @@
 """
-offered.py - what a build offers to those who use it: commands, directives, fields of INFO, metrics, log events, words of the tools.
+offered.py - what a build offers to those who use it: commands, directives, fields of INFO, metrics, HTTP routes, log events and options.
 
-The same questions are put to each released build (once, by tests/released/record) and to today's.
+The same questions are put to each released build (once, by tests/released/record-interface) and to today's.
 """
 import contextlib
 import glob
+import json
 import os
 import re
 import subprocess
+from collections.abc import Iterator
 from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any
 
+from harness.certificates import certificate
+from harness.group import Group
+from harness.http import get
 from harness.in_sync import PATIENT_MS, wait_in_sync
+from harness.regions import RegionCluster
 from harness.resp import plain
-from harness.server import SUBJECT, Server, free_port, wait_until
+from harness.server import SUBJECT, Server, free_port, must, wait_until
+from harness.snapshots import Repository, archiving
 
 VARYING = re.compile(r"^(cmdstat|latency_percentiles_usec|errorstat)_(?!set$|ERR$)")
 SOURCES = ("base", "engine", "persistence", "cluster", "server")
@@ -57,7 +66,7 @@ def info_fields(*servers):
                     section.update([name], (f"{name}.{part}" for part in re.findall(r"(?:^|,)([\w.-]+)=", value)))
         if server.cluster:
             with server.connect() as c:
-                found["cluster info"] = {line.split(":")[0] for line in c.must("CLUSTER", "INFO").decode().splitlines()}
+                found.setdefault("cluster info", set()).update(re.findall(r"(?m)^[^:\s]+", c.must("CLUSTER", "INFO").decode()))
     return {section: sorted(fields) for section, fields in found.items()}
 
 
@@ -95,6 +104,71 @@ def servers_of_each_role():
         yield servers
 
 
+@contextlib.contextmanager
+def nodes_of_a_group() -> Iterator[list[Server]]:
+    """A master, a replica and a witness with all their ports. The group has an archive and a backup."""
+    repository = Repository()
+    options: dict[str, Any] = archiving(repository) | certificate()
+    group = Group(witnesses=1, proxy=True, sentinel=True, **options)
+    for node in group.nodes:
+        node.options.update(metrics_port=free_port(), tls_port=free_port())
+    with group:
+        repository.backup(group.master())
+        yield list(group.nodes)
+
+
+@contextlib.contextmanager
+def nodes_of_two_regions() -> Iterator[list[Server]]:
+    """The master of a cluster with one shard, and its standby."""
+    regions = RegionCluster(shards=1)
+    for node in regions.nodes:
+        node.options.update(metrics_port=free_port())
+    with regions:
+        yield list(regions.nodes)
+
+
+# The key begins the names of the two parts of offered.json that have the fields of INFO and the metrics of these servers.
+DEPLOYMENTS = {"": servers_of_each_role, "group_": nodes_of_a_group, "region_": nodes_of_two_regions}
+
+
+@contextlib.contextmanager
+def cluster_of_one_node() -> Iterator[Server]:
+    """It owns a single slot, so that /metrics/slots is short."""
+    with Server(cluster=True, metrics_port=free_port(), cluster_require_full_coverage="no", cluster_slot_stats_enabled="yes") as node:
+        must(node, "CLUSTER", "ADDSLOTS", must(node, "CLUSTER", "KEYSLOT", "k"))
+        wait_until(lambda: b"cluster_state:ok" in must(node, "CLUSTER", "INFO"), 60, "the cluster is up")
+        must(node, "SET", "k", "v")
+        yield node
+
+
+def members_of(value: object, path: str = "") -> set[str]:
+    """The paths of all members in a JSON value, without the positions in arrays."""
+    if isinstance(value, dict):
+        return {found for name, child in value.items() for found in (f"{path}.{name}", *members_of(child, f"{path}.{name}"))}
+    return {found for child in value for found in members_of(child, path)} if isinstance(value, list) else set()
+
+
+def routes(node: Server) -> dict[str, list[str]]:
+    """{path: [the status of a GET, and the JSON members or the metrics in its response]} of the routes that the page / lists."""
+    arguments = {"/redis-cluster/node/": node.address, "/redis-cluster/key-slot": "?key=k"}
+    found = {}
+    for path in re.findall(r"(?m)^/\S*", get(node, "/")[1]):
+        status, text = get(node, path + arguments.get(path, ""))
+        names = members_of(json.loads(text)) if text.startswith(("{", "[")) else set()
+        if path == "/metrics/slots":
+            names = set(re.findall(r"(?m)^\w+", text))
+        found[path] = [f"status {status}", *sorted(names)]
+    return found
+
+
+def sentinel_commands(root: str) -> dict[str, list[str]]:
+    """{command: [subcommands]} of the Sentinel port. It has no COMMAND, so they are read from the sources."""
+    found: dict[str, list[str]] = {}
+    for name, subcommand in re.findall(r'(?m)^    \{"(\w+)", (?:NULL|"([\w-]+)"), ', Path(root, "server/sentinel/commands.c").read_text()):
+        found.setdefault(name, []).extend([subcommand] if subcommand else [])
+    return found
+
+
 def events(root):
     """{event: [fields]} of the log: what is written as "name field=..." or "name: field=...", read from the sources."""
     found = {}
@@ -123,11 +197,22 @@ def words_of(text):
     return sorted(set(re.findall(r"(?<![\w-])--?[a-z][\w-]*", text) + parts))
 
 
-def programs(root):
-    """{program or subcommand: [words of its help]} of the build under test, whose sources are in `root`."""
+def synopses(program: str, text: str) -> dict[str, list[str]]:
+    """{program and subcommand: [options and keywords]}, from a help text in which each synopsis is a line of its own."""
+    found: dict[str, set[str]] = {}
+    for name, synopsis in re.findall(r"(?m)^  ([a-z]+)((?: \S+)*)", text):
+        found.setdefault(f"{program} {name}", set()).update(re.findall(r"(?<![\w-])-*[a-z][\w-]*", synopsis))
+    return {name: sorted(words) for name, words in found.items()}
+
+
+def programs() -> dict[str, list[str]]:
+    """{program or subcommand: [words of its help]} of the build under test."""
     tools = os.path.join(os.path.dirname(SUBJECT), "tools")
+    helps = {name: help_of(os.path.join(tools, name)) for name in ("cairn-check", "cairn-cluster", "cairn-kube")}
+    found = {name: words_of(text) for name, text in {"cairn-server": help_of(SUBJECT), **helps}.items()}
+    found |= synopses("cairn-check", helps["cairn-check"]) | synopses("cairn-cluster", helps["cairn-cluster"])
+    found["cairn-kube"] += re.findall(r"(?m)^  ([a-z]+) ", helps["cairn-kube"])
     snapshot = os.path.join(tools, "cairn-snapshot")
-    calls = {"cairn-server": [SUBJECT], "cairn-check": [os.path.join(tools, "cairn-check")],
-             "cairn-cluster": [os.path.join(root, "tools", "cairn-cluster")]}
-    calls.update((f"cairn-snapshot {name}", [snapshot, name]) for name in re.findall(r"(?m)^  ([a-z]+) ", help_of(snapshot)))
-    return {name: words_of(help_of(*call)) for name, call in calls.items()}
+    for name in re.findall(r"(?m)^  ([a-z]+) ", help_of(snapshot)):
+        found[f"cairn-snapshot {name}"] = words_of(help_of(snapshot, name))
+    return found

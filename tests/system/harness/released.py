@@ -10,6 +10,7 @@ import os
 import re
 import subprocess
 import time
+from collections.abc import Mapping
 from pathlib import Path
 
 from harness import dump
@@ -22,6 +23,7 @@ DATABASES = 16
 PORT = re.compile(r"(^port |127\.0\.0\.1[: ]|@)(\d+)", re.M)
 RELEASED = "c948a89"            # version 0.1.0
 RELEASED_0_6 = "0bc7193"        # version 0.6.17
+RELEASED_0_8 = "dacc76a"        # version 0.8.0
 FILTER_COMMANDS = {b"MBbloom--": "BF.SCANDUMP", b"MBbloomCF": "CF.SCANDUMP"}
 
 
@@ -100,13 +102,16 @@ def contents(release=""):
     return told
 
 
+def extract(name: str, folder: str, release: str) -> None:
+    subprocess.run(["tar", "-xJf", os.path.join(FOLDER, release, "data", name + ".tar.xz"), "-C", folder], check=True, timeout=60)
+
+
 def unpack(*names, release=""):
     """{name: folder} of some of them, in new temporary folders."""
     folders = {}
     for name in names:
         folders[name] = temporary_folder("cairn-released")
-        archive = os.path.join(FOLDER, release, "data", name + ".tar.xz")
-        subprocess.run(["tar", "-xJf", archive, "-C", folders[name]], check=True, timeout=60)
+        extract(name, folders[name], release)
     return folders
 
 
@@ -122,6 +127,14 @@ def renumber(folder, ports):
         text = PORT.sub(lambda m: m[1] + str(ports.get(int(m[2]), m[2])), text)
         with open(path, "w") as f:
             f.write(text)
+
+
+def install(nodes: Mapping[str, Server], release: str) -> None:
+    """Gives each of these new nodes the data directory of its name. They know each other by their ports of today."""
+    recorded = contents(release)
+    for name, node in nodes.items():
+        extract(name, node.folder, release)
+        renumber(node.folder, {recorded[other]["port"]: nodes[other].port for other in nodes})
 
 
 def servers(told, *names, binary=None, release=""):

@@ -1,11 +1,15 @@
-"""This build offers all that the builds in tests/released offered: commands, directives, INFO, metrics, log events and options."""
+"""This build offers all that the builds in tests/released offered: commands, directives, INFO, metrics, routes, events and options."""
 import glob
 import json
 import os
+import time
+from collections.abc import Callable
 
 from harness import offered, released
 from harness.runner import equal, skip, test, true
-from harness.server import ROOT, Server, subject_is_redis
+from harness.server import PATIENCE, ROOT, Server, subject_is_redis
+
+Names = dict[str, list[str]]        # Each name has its parts, such as the labels of a metric.
 
 # Their values name the place or the role of one server.
 OWN = {"port", "dir", "bind", "logfile", "pidfile", "replicaof", "slaveof", "cluster-enabled"}
@@ -30,11 +34,29 @@ def told(part):
     return [each for each in parts if each]
 
 
-def superset(now, then, what):
-    """Both {name: [parts]}."""
-    lost = [name for name in then if name not in now] + [
+def lost(now: Names, then: Names) -> list[str]:
+    return [name for name in then if name not in now] + [
         f"{name} {part}" for name in then if name in now for part in then[name] if part not in now[name]]
-    true(not lost, f"{what} that were offered and are no more: {', '.join(sorted(lost))}")
+
+
+def superset(now: Names, then: Names, what: str) -> None:
+    true(not lost(now, then), f"{what} that were offered and are no more: {', '.join(sorted(lost(now, then)))}")
+
+
+def superset_soon(read: Callable[[], Names], releases: list[Names], what: str) -> None:
+    """A server that has just started shows some figures only after their first measurement."""
+    end = time.monotonic() + PATIENCE
+    for then in releases:
+        while lost(now := read(), then) and time.monotonic() < end:
+            time.sleep(0.5)
+        superset(now, then, what)
+
+
+def check_monitoring(prefix: str) -> None:
+    fields, metrics = told(prefix + "info"), told(prefix + "metrics")
+    with offered.DEPLOYMENTS[prefix]() as servers:
+        superset_soon(lambda: offered.info_fields(*servers), fields, "sections and fields of INFO")
+        superset_soon(lambda: offered.metrics(*servers), metrics, "metrics and their labels")
 
 
 @test("every command and subcommand of the released builds is there, with its arity")
@@ -63,12 +85,30 @@ def _():
 
 @test("every field of INFO that the released builds had is there in its section, and every metric with its labels")
 def _():
-    fields, metrics = told("info"), told("metrics")
-    with offered.servers_of_each_role() as servers:
-        for then in fields:
-            superset(offered.info_fields(*servers), then, "sections and fields of INFO")
-        for then in metrics:
-            superset(offered.metrics(*servers), then, "metrics and their labels")
+    check_monitoring("")
+
+
+@test("a replica group with a proxy port, TLS and an archive has every field of INFO and every metric of the released builds")
+def _() -> None:
+    check_monitoring("group_")
+
+
+@test("a cluster with a standby region has every field of INFO and every metric of the released builds")
+def _() -> None:
+    check_monitoring("region_")
+
+
+@test("every HTTP route of the released builds answers with its status, and with its JSON members or metrics")
+def _() -> None:
+    releases = told("routes")
+    with offered.cluster_of_one_node() as node:
+        superset_soon(lambda: offered.routes(node), releases, "routes and their contents")
+
+
+@test("the Sentinel port has every command and subcommand of the released builds")
+def _() -> None:
+    for then in told("sentinel"):
+        superset(offered.sentinel_commands(ROOT), then, "commands of the Sentinel port")
 
 
 @test("every log event of the released builds has its name and its fields")
@@ -80,6 +120,6 @@ def _():
 
 @test("every option of the released builds' programs is named by their help")
 def _():
-    releases, now = told("programs"), offered.programs(ROOT)
+    releases, now = told("programs"), offered.programs()
     for then in releases:
         superset(now, then, "options")
