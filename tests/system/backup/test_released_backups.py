@@ -1,12 +1,15 @@
 """Backup repositories that a released build wrote (tests/released) stay restorable."""
+import glob
 import json
 import os
 import subprocess
+from pathlib import Path
 from typing import Any
 
 from harness import released
+from harness.group import Group
 from harness.runner import equal, test, true
-from harness.server import Server, temporary_folder
+from harness.server import Server, must, temporary_folder
 from harness.snapshots import Repository, need_tool
 
 ARCHIVE = os.path.join(released.FOLDER, "repositories", "c948a89")
@@ -20,10 +23,14 @@ def unpack(name: str) -> tuple[Repository, list[Any]]:
         return repository, json.load(f).get(name, [])
 
 
-def unpack_of_0_6(name: str) -> tuple[Repository, Any]:
+def unpack_of(release: str, name: str) -> tuple[Repository, Any]:
     repository = Repository()
-    repository.path = released.unpack(name, release=released.RELEASED_0_6)[name]
-    return repository, released.contents(released.RELEASED_0_6)[name]
+    repository.path = released.unpack(name, release=release)[name]
+    return repository, released.contents(release)[name]
+
+
+def formats_of_notes(repository: Repository) -> set[str]:
+    return {Path(path).read_text().splitlines()[0] for path in glob.glob(repository.path + "/log/*/notes")}
 
 
 def check(node: Server, moment: Any) -> None:
@@ -79,7 +86,7 @@ def _() -> None:
 @test("a released build's backup of store format 6 is restored with all its databases")
 def _() -> None:
     need_tool()
-    repository, contents = unpack_of_0_6("format-6-backup")
+    repository, contents = unpack_of(released.RELEASED_0_6, "format-6-backup")
     true("status:ok" in repository.run("verify"), "it is whole")
     node = repository.restore()
     equal(released.store_format(node.folder), 6)
@@ -90,9 +97,47 @@ def _() -> None:
 @test("a released build's repository of a synchronous cluster is restored to its backup, and through a failover and a slot migration")
 def _() -> None:
     need_tool()
-    repository, contents = unpack_of_0_6("sync-backup")
+    repository, contents = unpack_of(released.RELEASED_0_6, "sync-backup")
     true("status:ok" in repository.run("verify"), "it is whole")
     equal(len(contents["moments"]), 2)
+    for moment in contents["moments"]:
+        with Server() as node:
+            repository.run("restore", "--into-empty", f"--port={node.port}", *moment["words"])
+            check(node, moment)
+
+
+@test("a released build's backup of store format 8 is restored with its paged JSON and its expiring fields")
+def _() -> None:
+    need_tool()
+    repository, contents = unpack_of(released.RELEASED_0_8, "format-8-backup")
+    true("status:ok" in repository.run("verify"), "it is whole")
+    node = repository.restore()
+    equal(released.store_format(node.folder), 8)
+    with node:
+        equal(released.databases_of(node), contents["databases"])
+
+
+@test("a released build's repository of a replica group is restored with its users, to its backup and through a failover")
+def _() -> None:
+    need_tool()
+    repository, contents = unpack_of(released.RELEASED_0_8, "group-backup")
+    equal((formats_of_notes(repository), len(contents["moments"])), ({"cairn-notes 2"}, 3))
+    true("status:ok" in repository.run("verify"), "it is whole")
+    for moment in contents["moments"]:
+        with repository.restore(moment["words"][-1], *moment["words"][:-1]) as node:
+            check(node, moment)
+    with Group(witnesses=1, start=False) as group:
+        repository.run("restore", *contents["moments"][-1]["words"], group.nodes[0].folder)
+        check(master := group.start(), contents["moments"][-1])
+        equal(must(master, "AUTH", "reader", "secret"), b"OK")
+
+
+@test("a released build's repository of a cluster in two regions is restored to its backup and through a switchover")
+def _() -> None:
+    need_tool()
+    repository, contents = unpack_of(released.RELEASED_0_8, "region-backup")
+    equal((formats_of_notes(repository), len(contents["moments"])), ({"cairn-notes 3"}, 3))
+    true("status:ok" in repository.run("verify"), "it is whole")
     for moment in contents["moments"]:
         with Server() as node:
             repository.run("restore", "--into-empty", f"--port={node.port}", *moment["words"])

@@ -1,11 +1,16 @@
 """Data folders that a released build wrote (tests/released) open whole, and again behind a restart by this build."""
+import json
+
 from harness import moving, released
 from harness.big_keys import check_folder
 from harness.cluster import Cluster, wait_for_replicas
+from harness.control import control_state
+from harness.group import Group
 from harness.in_sync import ask, field, wait_field, wait_in_sync
-from harness.released import RELEASED_0_6
+from harness.regions import RegionCluster
+from harness.released import RELEASED_0_6, RELEASED_0_8
 from harness.runner import equal, skip, test, true
-from harness.server import subject_is_redis, wait_until
+from harness.server import must, subject_is_redis, wait_until
 from harness.sync_moving import MOVING, SyncCluster, ledger
 
 
@@ -94,6 +99,62 @@ def _():
         check_folder(server)
 
 
+@test("a directory of store format 7 opens whole, and keeps its format")
+def _() -> None:
+    opens("format-7", RELEASED_0_8, 7)
+
+
+@test("a directory of store format 8, killed with paged JSON in its store and in its log, opens whole and keeps its format")
+def _() -> None:
+    opens("format-8", RELEASED_0_8, 8)
+
+
+@test("the ordered expiring fields of store format 7 and the paged JSON of format 8 can be queried and changed")
+def _() -> None:
+    if subject_is_redis():
+        skip("a folder of Cairn's")
+    server, = released.servers(released.contents(RELEASED_0_8), "format-8", release=RELEASED_0_8)
+    with server:
+        with server.connect() as c:
+            plain_fields = [b"f%d" % i for i in range(200, 0, -1) if i not in (50, 150)]
+            for words, reply in ((("HKEYS", "ordered"), [b"f50", b"f150", *plain_fields]),
+                                 (("HPEXPIREAT", "ordered", 1, "FIELDS", 1, "f200"), [2]), (("HSET", "ordered", "f200", 1), 1),
+                                 (("HKEYS", "ordered"), [b"f50", b"f150", *plain_fields[1:], b"f200"]),
+                                 (("HPERSIST", "large", "FIELDS", 2, "f599", "f2"), [1, -1]),
+                                 (("JSON.GET", "changed", "$.array[500]"), b'["inserted"]'),
+                                 (("JSON.GET", "changed", '$.object["name 500"]'), b"[]")):
+                equal(c.must(*words), reply, str(words[:2]))
+            for key in ("stored", "changed"):
+                wanted = json.loads(c.must("JSON.GET", key))
+                wanted["object"]["name 1"] += 1
+                wanted["object"]["today"] = True
+                wanted["array"] = wanted["array"][300:701]
+                wanted["string"] += "today"
+                for name, *words in (("NUMINCRBY", '$.object["name 1"]', 1), ("SET", "$.object.today", "true"),
+                                     ("ARRTRIM", "$.array", 300, 700), ("STRAPPEND", "$.string", '"today"')):
+                    c.must("JSON." + name, key, *words)
+                equal(json.dumps(json.loads(c.must("JSON.GET", key))), json.dumps(wanted), f"{key}, with the order of its members")
+        changed = {"databases": released.databases_of(server)}
+        whole(server.restart(kill=True), changed, "after the changes and kill -9")
+        equal(server.stop(), 0)
+        check_folder(server)
+
+
+@test("every field of a released build's control files is read, and a start keeps the identity of the directory")
+def _() -> None:
+    if subject_is_redis():
+        skip("a folder of Cairn's")
+    told = released.contents(RELEASED_0_8)
+    names = [name for name in told if "control" in told[name]]
+    nodes = dict(zip(names, released.servers(told, *names, release=RELEASED_0_8)))
+    for name, node in nodes.items():
+        state = control_state(node)
+        equal({key: state.get(key) for key in told[name]["control"]}, told[name]["control"], name)
+    with nodes["format-8"] as server:
+        equal(server.stop(), 0)
+        equal(control_state(server)["directory_id"], told["format-8"]["control"]["directory_id"])
+
+
 @test("a released build's replica has everything by itself, and goes on with its primary without a full sync")
 def _():
     if subject_is_redis():
@@ -175,3 +236,58 @@ def _():
         moving.move(cluster, target, only_member, MOVING)
         cluster.settle()
         same(released.keys_on(shard.master for shard in cluster.shards), told["sync-cluster"]["keys"], "the masters, after another move")
+
+
+@test("a released build's killed replica group with a witness keeps its identity, data and users, and fails over", seconds=240)
+def _() -> None:
+    told, group = released.contents(RELEASED_0_8), Group(witnesses=1, start=False)
+    nodes = dict(zip(("group-master", "group-replica", "group-witness"), group.nodes))
+    released.install(nodes, RELEASED_0_8)
+    with group:
+        first = group.start()
+        for name, node in nodes.items():
+            equal((node.state()["group_id"], node.info("stats")["sync_full"]), (told[name]["group_id"], "0"),
+                  f"the group ID and the full syncs of {name}")
+            true(int(node.state()["group_term"]) >= int(told[name]["group_term"]), f"{name} has kept its term")
+        for node in group.data_nodes:
+            whole(node, told["group"], node.state()["group_role"])
+        must(first, "SET", "new", "today")
+        first.kill()
+        second = group.master()         # It needs the vote of the witness.
+        with second.connect() as c:
+            equal([c.must("GETDEL", "new"), c.must("FCALL", "hello", 0), c.must("AUTH", "reader", "secret")], [b"today", b"hi", b"OK"])
+        group.start()
+        whole(group.fail_over(first), told["group"], "the first master, after it has taken over again")
+
+
+class ReleasedRegions(RegionCluster):
+    """Its nodes know each other already."""
+
+    def create(self) -> None:
+        self.start(self.nodes)
+
+
+@test("a released build's killed cluster keeps its active region, its standby follows, and a switchover loses no key", seconds=240)
+def _() -> None:
+    told, regions = released.contents(RELEASED_0_8), ReleasedRegions(shards=2)
+    nodes = {f"region-{node.region}-{i % regions.shards}": node for i, node in enumerate(regions.nodes)}
+    released.install(nodes, RELEASED_0_8)
+    regions.exchange_roles()            # The released build has switched over to the west.
+    with regions:
+        regions.wait_caught_up()
+        for name, node in nodes.items():
+            equal((node.id, node.state()["region_generation"], node.info("stats")["sync_full"]),
+                  (told[name]["id"], told[name]["region_generation"], "0"), f"ID, generation and full syncs of {name}")
+            true("holdings_unknown" not in node.log_tail(1000), f"{name} has read its holdings")
+        for side in (regions.active, regions.standby):
+            same(released.keys_on(side), told["regions"]["keys"], f"the {side[0].region}")
+        for key in ("{a}new", "{b}new"):
+            must(regions.owner_of(key), "SET", key, "today")
+        regions.switchover()
+        regions.settle()
+        for key in ("{a}new", "{b}new"):
+            owner = regions.owner_of(key)
+            equal([owner.region, must(owner, "GETDEL", key), must(owner, "FCALL", "hello", 0)], ["east", b"today", b"hi"])
+        regions.wait_caught_up()
+        for side in (regions.active, regions.standby):
+            same(released.keys_on(side), told["regions"]["keys"], f"the {side[0].region}, after the switchover")
