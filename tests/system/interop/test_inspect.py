@@ -7,7 +7,7 @@ from harness import dump, samples
 from harness.cluster import Cluster
 from harness.peers import program, redis8, valkey9
 from harness.runner import equal, test, true
-from harness.server import SUBJECT, Server, redis, temporary_folder, wait_until
+from harness.server import SUBJECT, Server, free_port, redis, temporary_folder, wait_until
 from harness.snapshots import TOOL, Repository, need_tool
 
 
@@ -116,9 +116,9 @@ def _() -> None:
 def _() -> None:
     folder = temporary_folder()
     path = os.path.join(folder, "node.conf")
-    for line, status, text in (("port 1", 0, ""), ("rdma-port 6380", 0, "has no effect"), ("no-such-directive 1", 1, "at line 2")):
+    for line, status, text in (("", 0, ""), ("rdma-port 6380", 0, "has no effect"), ("no-such-directive 1", 1, "at line 2")):
         with open(path, "w") as file:
-            file.write(f"dir {folder}\n{line}\n")
+            file.write(f"dir {folder}\n{line}\nport {free_port()}\n")
         done = subprocess.run([SUBJECT, "--check-config", path], capture_output=True, text=True, timeout=60)
         true(done.returncode == status and text in done.stdout + done.stderr, str(done))
     equal(os.listdir(folder), ["node.conf"])
