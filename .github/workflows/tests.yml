@@ -1,4 +1,4 @@
-# Runs both tiers of tests on Debian 12. .ci/run installs what it needs; tests/README.md describes the run.
+# Runs the first two tiers of tests on Debian 12. .ci/run installs what it needs; tests/README.md describes the run.
 name: tests
 
 on:
@@ -35,13 +35,16 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
 
-      # tests/run installs Redis 8, Valkey and MinIO with it. With CI=true, a test that is skipped for want of them fails the run.
+      # .ci/run installs Redis 8, Valkey and MinIO with it. With CI=true, a test that is skipped for want of them fails the run.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
 
       - name: Run tests/run and then tests/run extended
+        env:
+          # Tests of the last tier run too if their files differ from this commit.
+          CAIRN_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
         run: |
           git config --global --add safe.directory "$PWD"
           # Older sanitizers cannot start with the runner's 32 bits of address randomization.

@@ -1,253 +1,233 @@
-"""plan.py - the steps of a run: what is built, which tests run with which settings, and in which order.
+"""plan.py - turns the chosen tests into the steps of a run: what is installed and built, with which settings tests run, and in which order.
 
-Unit and system tests depend on time, so they run at normal priority, one kind after the other. They leave much of the processor unused.
+Unit and system tests depend on time, so they run at normal priority, one suite after the other. They leave much of the processor unused.
 Builds, linters, the simulator and the fuzzers give the same result at any speed, and take what is left.
 """
 from __future__ import annotations
 
 import dataclasses
-import glob
 import os
+import pathlib
+import re
 from typing import Callable
 
-import simulations
-from results import read_list
+from catalog import SUITES, Test
+from record import SETUP, Key
 from scheduler import Job, Queue, Step
 
-KINDS = ("layers", "lint", "unit", "sim", "fuzz", "system", "sanitized")
-# The kinds that each choice has. Every check belongs to one of "standard" and "extended"; "quick" is a sample of both.
-TIERS = {
-    "quick": ("layers", "lint", "unit", "sim", "fuzz", "system"),
-    "standard": ("layers", "lint", "unit", "sim", "system"),
-    "extended": ("lint", "unit", "sim", "fuzz", "system", "sanitized"),
-    "all": KINDS,
-}
 LOGS = "build/logs"
-SYSTEM_SECONDS = 4200
-COMPUTE_SECONDS = 4200      # an idle job may stand still for as long as the tests keep the processor busy
+# The time limit of a job that only computes, or that runs many tests with limits of their own. An idle job may stand still for as long as
+# the tests keep the processor busy, so the limit grows with the cost of the whole run. It leaves room for a slow machine with one core.
+LIMIT_SECONDS, LIMIT_PER_CPU_SECOND = 3600, 3
 
 # Debian's RocksDB is not instrumented. The thread sanitizer's lock-order check ends at 64 locks held by one thread, while FLUSHDB and
 # SWAPDB hold the locks of all slots. It would also sleep a second at the end of each process that has threads left.
 TSAN_OPTIONS = "ignore_noninstrumented_modules=1 halt_on_error=1 detect_deadlocks=0 atexit_sleep_ms=20"
 UNIT_ENVIRONMENT = {"CK_DEFAULT_TIMEOUT": "60", "CK_TIMEOUT_MULTIPLIER": "4", "ASAN_OPTIONS": "detect_leaks=1",
                     "UBSAN_OPTIONS": "print_stacktrace=1", "TSAN_OPTIONS": TSAN_OPTIONS}
-UNIT_LONGEST = ("scan", "stage_kill", "sweep", "keyspace", "order", "checkpoint", "admin", "crash", "crash_elements")   # they start first
-
-IO_ENGINE_TESTS = ["protocol", "^limits:", "output_limits", "connections", "^faults:", "pipelines"]
-KILL_TEST = "kill -9 loses nothing acknowledged with appendfsync everysec"
-MOVE_TEST = "clients of several workers move and change their keys"
-PERMIT_TEST = "deferred commands, transactions and scripts take effect exactly once"
-BLOCK_TEST = "adding one long element does not copy"
-# The server itself under the sanitizers, on the tests that reach the most code. These keep the processor busy: three lanes are enough.
-SANITIZED = {
-    "asan": (["commands", "random", "mixtures", KILL_TEST, MOVE_TEST, PERMIT_TEST, BLOCK_TEST],
-             # Tests that simulate a fault preload a library, which then comes before the sanitizer's.
-             {"ASAN_OPTIONS": "detect_leaks=0 verify_asan_link_order=0", "CAIRN_ROUNDS": "300"}),
-    "tsan": (["random commands give Redis' replies in RESP2", "mixtures", KILL_TEST, MOVE_TEST, PERMIT_TEST, BLOCK_TEST],
-             {"TSAN_OPTIONS": TSAN_OPTIONS, "CAIRN_ROUNDS": "150"}),
+# Servers with a sanitizer keep the processor busy, so three lanes are enough.
+_SANITIZED = {"CAIRN_KILLS": "2", "CAIRN_LANES": os.environ.get("CAIRN_LANES") or "3"}
+SYSTEM_ENVIRONMENTS = {
+    "system-epoll": {"CAIRN_IO_ENGINE": "epoll"},
+    "system-io_uring": {"CAIRN_IO_ENGINE": "io_uring"},
+    # Tests that simulate a fault preload a library, which then comes before the sanitizer's.
+    "system-asan": {**_SANITIZED, "ASAN_OPTIONS": "detect_leaks=0 verify_asan_link_order=0", "CAIRN_ROUNDS": "300"},
+    "system-tsan": {**_SANITIZED, "TSAN_OPTIONS": TSAN_OPTIONS, "CAIRN_ROUNDS": "150"},
 }
+SIMULATION_ENVIRONMENT = {"MALLOC_CONF": "thp:always"}      # page faults are a fifth of the simulator's time otherwise
+SIMULATION_SUMMARY = r"^(?:\d+ histories|found the planted|failover in node).*"
+FUZZ_RUNS = 5000
 
+# In this order, the builds with sanitizers have the most time before they are needed.
+TIMED_SUITES = ("system", "system-epoll", "system-io_uring", "unit", "system-asan", "unit-asan", "system-tsan", "unit-tsan")
+COMPUTED_SUITES = {"layers": "layers and headers", "fuzz": "fuzzers", "sim": "simulator and models", "seeds": "new seeds",
+                   "sim-asan": "simulator, asan", "lint": "linters and analyzer"}
 RELEASED_COMMITS = ("c948a89", "0bc7193")      # system tests run their servers
 NO_HISTORY = 77                                # the status of tests/released/build in a shallow clone; those tests are then skipped
-EXTENDED_BUILDS = {"asan": "tested", "tsan": "tested", "fuzz": "fuzzers"}      # the part of each preset that is built
-SIMULATION_SUMMARY = r"^(?:\d+ histories|found the planted|failover in node).*"
 
 
 @dataclasses.dataclass
 class Settings:
-    kinds: list[str]
-    tier: str                   # one of TIERS
-    prepare_extended: bool
-    compile_jobs: int
-    seed: int | None            # None: each test has its usual one
-    fresh_seeds: range          # more seeds for the simulator and the model
-    fuzz_seconds: int           # 0: a fixed number of runs
-    system_tests: list[str]     # empty: all
-    scratch: str                # a folder that is removed after the run
+    name: str = "run"           # begins the names of logs that a later tier must not overwrite
+    first_tier: bool = False    # all tests are of the first tier, which may use only a few of Debian's packages
+    compile_jobs: int = 1
+    seed: int | None = None     # None: each test has its usual one
+    fuzz_seconds: int = 0       # 0: a fixed number of runs
+    scratch: str = ""           # a folder that is removed after the run
 
 
-def _log(name: str) -> str:
-    return f"{LOGS}/{name}.log"
+def _setup_job(settings: Settings, name: str, command: list[str]) -> Job:
+    log = f"{LOGS}/{settings.name}-{re.sub(r'[ ,]+', '-', name)}.log"
+    return Job(name, command, log, LIMIT_SECONDS, form="setup", keys=[(SETUP, name)])
 
 
-def _programs(pattern: str) -> list[str]:
-    return [path for path in sorted(glob.glob(pattern)) if os.path.isfile(path) and os.access(path, os.X_OK)]
+def first_steps(settings: Settings) -> list[Step]:
+    """What must be done before the tests can be listed."""
+    install = _setup_job(settings, "install compilers", ["tests/driver/install", "compilers"])
+    configure = _setup_job(settings, "configure release", ["tests/driver/build", "release"])
+    installed = Step(install.name, Queue.INSTALL, lambda: [install])
+    return [installed, Step(configure.name, Queue.COMPUTE, lambda: [configure], needs=[installed])]
 
 
-def _simulator_jobs(runs: list[tuple[str, str]], preset: str, log: str) -> list[Job]:
-    huge_pages = {"MALLOC_CONF": "thp:always"}      # page faults are a fifth of the simulator's time otherwise
-    return [Job(name, [f"build/{preset}/sim/sim", *arguments.split()], _log(f"{log}-{number}"), environment=huge_pages,
-                summary=SIMULATION_SUMMARY) for number, (name, arguments) in enumerate(runs, 1)]
+def setup_keys(tests: list[Test], first_tier: bool) -> set[Key]:
+    """The installations and builds that these tests need."""
+    settings = Settings(first_tier=first_tier)
+    plan = Plan(tests, settings, lambda _: 0)
+    return {key for step in first_steps(settings) + plan.setup for job in step.make_jobs() for key in job.keys}
+
+
+def _run_released_servers(tests: list[Test]) -> bool:
+    """A test builds a missing server itself, but that would count as the test's time."""
+    files = {name for test in tests for name in test.files if name.endswith(".py")}
+    return any("released_server(" in pathlib.Path(name).read_text(encoding="utf-8") for name in files)
 
 
 class Plan:
-    def __init__(self, settings: Settings) -> None:
-        self.settings = settings
+    def __init__(self, tests: list[Test], settings: Settings, seconds_of: Callable[[Test], float]) -> None:
+        self.tests, self.settings, self.seconds_of = tests, settings, seconds_of
+        self.limit = LIMIT_SECONDS + LIMIT_PER_CPU_SECOND * sum(map(seconds_of, tests)) + settings.fuzz_seconds
+        self.has_timed = any(test.suite in TIMED_SUITES for test in tests)
         self.steps: list[Step] = []
-        self.builds: dict[tuple[str, str], Step] = {}
-        self.peers: list[Step] = []         # they provide the other programs that system tests run
-        self.quick = settings.tier == "quick"
-        self.standard = settings.tier != "extended"
-        self.extended = settings.tier in ("extended", "all")
-        self.has_tests = any(kind in settings.kinds for kind in ("unit", "system", "sanitized"))
-        self.analyzes = self._wants("lint") and settings.tier != "standard"
-        tools = ["analyzer", "fuzz"] if settings.prepare_extended else ["analyzer"] if self.analyzes else []
-        self.compilers = self._install("compilers", [], [])
-        self.packages = self._install("packages", settings.kinds + tools, [self.compilers])
-        self._add_tests()
-        self._add_computations()
-        if settings.prepare_extended:
-            self._add_preparations()
+        self.setup: list[Step] = []             # those of the steps that install or build
+        self.installs: dict[str, Step] = {}
+        self.builds: dict[str, Step] = {}
+        self.released: Step | None = None       # builds the servers of older releases
+        for suite in TIMED_SUITES:
+            if chosen := self._of(suite):
+                (self._add_unit_tests if suite.startswith("unit") else self._add_system_tests)(suite, chosen)
+        for suite, title in COMPUTED_SUITES.items():
+            if chosen := self._of(suite):
+                self._add_computations(title, chosen)
 
-    def _wants(self, kind: str) -> bool:
-        return kind in self.settings.kinds
-
-    def _add(self, step: Step) -> Step:
-        self.steps.append(step)
-        return step
-
-    def _add_tests(self) -> None:
-        """In this order the builds with sanitizers have the most time before they are needed."""
-        if self._wants("system") or self._wants("sanitized"):
-            self.peers.append(self._install("peers", [], [self.packages]))
-        if self._wants("system"):
-            self._add_system_tests()
-        if self._wants("unit") and self.standard:
-            self._unit("release")
-        for preset in SANITIZED if self.extended else ():
-            if self._wants("sanitized"):
-                tests, environment = SANITIZED[preset]
-                lanes = os.environ.get("CAIRN_LANES") or "3"
-                self._system(preset, preset, tests, {**environment, "CAIRN_KILLS": "2", "CAIRN_LANES": lanes}, 1200)
-            if self._wants("unit"):
-                self._unit(preset)
-
-    def _add_system_tests(self) -> None:
-        chosen = self.settings.system_tests
-        if self.quick:
-            self._system("release", "release", read_list("tests/quick.txt"), {}, SYSTEM_SECONDS)
-        elif self.standard:
-            if not chosen:      # otherwise the few tests that need these programs build them
-                self.peers.append(self._build_released())
-            self._system("release", "release", ["--standard", *chosen], {}, SYSTEM_SECONDS)
-            for engine in () if chosen else ("epoll", "io_uring"):
-                self._system(engine, "release", IO_ENGINE_TESTS, {"CAIRN_IO_ENGINE": engine}, 900)
-        if self.extended:
-            self._system("large", "release", ["--extended", *chosen], {}, SYSTEM_SECONDS)
-
-    def _add_computations(self) -> None:
-        if self._wants("layers"):
-            self._compute("layers and headers", "release", lambda: [
-                Job("layers", ["tests/layers"], _log("layers"), form="totals"),
-                Job("headers", ["tests/headers"], _log("headers"), form="totals", counts="header compilations")])
-        if self._wants("lint") and self.standard:
-            self._lint("lint", "--no-analyzer", "linted files")
-        if self._wants("fuzz"):
-            self._compute("fuzzers", "fuzz", self._fuzzers)
-        if self._wants("sim") and self.standard:
-            self._compute("simulator and models", "release", self._simulations)
-        if self._wants("sim") and self.extended:
-            self._compute("simulator, long runs", "release", lambda: _simulator_jobs(simulations.EXTENDED, "release", "sim-long"))
-            if self._wants("unit") or self._wants("sanitized"):     # alone, it is not worth the build
-                self._compute("simulator, asan", "asan", lambda: _simulator_jobs(simulations.SANITIZED, "asan", "sim-asan"))
-        if self.analyzes:
-            self._lint("static analyzer", "--analyzer", "analyzed files")
-
-    def _add_preparations(self) -> None:
-        """Ninja and the analyzer remember each file that they have finished, so cancelling these jobs loses almost nothing."""
-        commands = {preset: self._build_command(preset, part) for preset, part in EXTENDED_BUILDS.items()}
-        commands["analyzer"] = ["tests/lint", "--analyzer"]
+    def prepare(self, later: list[Test]) -> None:
+        """Works ahead for a later run. Ninja and the analyzer remember each file, so cancelling these jobs loses almost nothing."""
+        commands = {f"build {preset}": self._build_command(preset, targets) for preset in ("asan", "tsan", "fuzz")
+                    if (targets := self._targets(preset, later))}
+        keys: dict[str, Key] = {name: (SETUP, name) for name in commands}
+        for test in later:
+            if "--shallow" in test.command:
+                commands[test.name], keys[test.name] = list(test.command), test.key
+        self._install("linters")
         required = [step for step in self.steps if step.queue in (Queue.INSTALL, Queue.COMPUTE)]
         for name, command in commands.items():
-            jobs = [Job(f"prepare {name}", command, _log(f"prepare-{name}"), COMPUTE_SECONDS, whole_queue=True, form="ahead")]
-            self._add(Step(jobs[0].name, Queue.COMPUTE, jobs.copy, after=required, idle=True, optional=True))
+            job = dataclasses.replace(_setup_job(self.settings, f"prepare {name}", command), seconds=self.limit, whole_queue=True,
+                                      form="ahead", keys=[keys[name]])
+            self.steps.append(Step(job.name, Queue.COMPUTE, [job].copy, after=required, idle=True, optional=True))
+
+    def _of(self, suite: str) -> list[Test]:
+        return [test for test in self.tests if test.suite == suite]
 
     # ---- Installing and building ----
 
-    def _setup_log(self, name: str) -> str:
-        """Both tiers install and build, and the second must not overwrite a log that explains a failure of the first."""
-        return _log(name if self.standard else f"{name}-extended")
+    def _add_setup(self, step: Step) -> Step:
+        self.steps.append(step)
+        self.setup.append(step)
+        return step
 
-    def _install(self, what: str, arguments: list[str], after: list[Step]) -> Step:
-        job = Job(f"install {what}", ["tests/driver/install", what, *arguments], self._setup_log(f"install-{what}"), 1800, form="setup")
-        return self._add(Step(job.name, Queue.INSTALL, lambda: [job], after=after))
+    def _install(self, what: str) -> Step:
+        if what not in self.installs:
+            job = _setup_job(self.settings, f"install {what}", ["tests/driver/install", what])
+            self.installs[what] = self._add_setup(Step(job.name, Queue.INSTALL, lambda: [job]))
+        return self.installs[what]
 
-    def _build_command(self, preset: str, part: str) -> list[str]:
-        return ["tests/driver/build", preset, str(self.settings.compile_jobs), part]
+    def _build_command(self, preset: str, targets: list[str]) -> list[str]:
+        return ["tests/driver/build", preset, str(self.settings.compile_jobs), *targets]
 
-    def _build(self, preset: str, part: str = "all") -> Step:
+    @staticmethod
+    def _targets(preset: str, tests: list[Test]) -> list[str]:
+        """Only what these tests run is built. The word "programs" stands for the server and the tools."""
+        folder = f"build/{preset}/"
+        words = {test.command[0] if test.command else folder + "programs" for test in tests if test.preset == preset}
+        return sorted(word.removeprefix(folder) for word in words if word.startswith(folder))
+
+    def _build(self, name: str, preset: str, targets: list[str]) -> Step:
         """The first build has normal priority, because no test can start without it. The others run while tests do."""
-        part = EXTENDED_BUILDS.get(preset, part)
-        if (preset, part) not in self.builds:
-            name = f"build {preset}" + (", programs" if part == "programs" else "")
-            job = Job(name, self._build_command(preset, part), self._setup_log(f"build-{preset}-{part}"), COMPUTE_SECONDS,
-                      whole_queue=True, form="setup")
-            installed = self.compilers if preset == "release" else self.packages
-            self.builds[preset, part] = self._add(Step(name, Queue.COMPUTE, lambda: [job], after=[installed, *self.builds.values()],
-                                                       idle=self.has_tests and bool(self.builds)))
-        return self.builds[preset, part]
+        if name not in self.builds:
+            job = dataclasses.replace(_setup_job(self.settings, name, self._build_command(preset, targets)), seconds=self.limit,
+                                      whole_queue=True)
+            after = [*self.builds.values(), *([self._install("linters")] if preset == "fuzz" else [])]
+            self.builds[name] = self._add_setup(Step(name, Queue.COMPUTE, lambda: [job], after=after,
+                                                     idle=self.has_timed and bool(self.builds)))
+        return self.builds[name]
 
-    def _build_released(self) -> Step:
-        jobs = [Job(f"build {commit}", ["tests/released/build", commit], _log(f"build-{commit}"), COMPUTE_SECONDS, form="setup",
-                    good_statuses=(0, NO_HISTORY)) for commit in RELEASED_COMMITS]
-        programs = self._build("release", "programs")
-        return self._add(Step("build released versions", Queue.COMPUTE, lambda: jobs, after=[self.packages, programs]))
+    def _build_for(self, test: Test) -> Step:
+        """The release build has two parts, so that the system tests can begin early."""
+        if test.preset != "release":
+            return self._build(f"build {test.preset}", test.preset, self._targets(test.preset, self.tests))
+        if test.kind in ("system", "layers", "lint"):
+            return self._build("build release, programs", "release", ["programs"])
+        targets = [target for target in self._targets("release", self.tests) if target != "programs"]
+        return self._build("build release, tests", "release", targets or ["sim/sim"])
+
+    def _build_released(self, programs: Step) -> Step:
+        if self.released is None:
+            jobs = [dataclasses.replace(_setup_job(self.settings, f"build {commit}", ["tests/released/build", commit]),
+                                        good_statuses=(0, NO_HISTORY)) for commit in RELEASED_COMMITS]
+            self.released = self._add_setup(Step("build released versions", Queue.COMPUTE, lambda: jobs,
+                                                 after=[self._install("clients"), programs]))
+        return self.released
 
     # ---- Tests that depend on time ----
 
-    def _unit(self, preset: str) -> None:
-        def jobs() -> list[Job]:
-            names = [os.path.basename(path) for path in _programs(f"build/{preset}/unit/test_*")]
-            names.sort(key=lambda name: name.removeprefix("test_") not in UNIT_LONGEST)
-            return [Job(f"{preset}/{name}", [f"build/{preset}/unit/{name}"], _log(f"unit-{preset}-{name}"),
-                        environment=UNIT_ENVIRONMENT, form="check") for name in names]
-        self._add(Step(f"unit tests, {preset}", Queue.TESTS, jobs, needs=[self._build(preset)], after=[self.packages]))
+    def _add_unit_tests(self, suite: str, tests: list[Test]) -> None:
+        jobs = [Job(f"{test.preset}/{test.name}", list(test.command), f"{LOGS}/{suite}-{test.name}.log", environment=UNIT_ENVIRONMENT,
+                    form="check", keys=[test.key]) for test in sorted(tests, key=self.seconds_of, reverse=True)]
+        self.steps.append(Step(f"unit tests, {SUITES[suite][1]}", Queue.TESTS, lambda: jobs, needs=[self._build_for(tests[0])],
+                               after=[self._install("servers")]))
 
-    def _system(self, name: str, preset: str, tests: list[str], environment: dict[str, str], seconds: int) -> None:
+    def _add_system_tests(self, suite: str, tests: list[Test]) -> None:
         """Two steps: the tests that run side by side, and those that need a quiet machine."""
-        environment = {**environment, "CAIRN_SERVER": os.path.abspath(f"build/{preset}/cairn-server")}
+        build = self._build_for(tests[0])
+        others = [self._install(what) for what in (("servers",) if self.settings.first_tier else ("servers", "clients", "peers"))]
+        if not self.settings.first_tier and _run_released_servers(tests):
+            others.append(self._build_released(build))
+        for alone, queue, title in ((False, Queue.TESTS, "system tests"), (True, Queue.ALONE, "system tests that measure time")):
+            if chosen := [test for test in tests if test.alone == alone]:
+                job = self._system_job(f"{title}, {suite.partition('-')[2] or 'release'}", chosen)
+                self.steps.append(Step(job.name, queue, self._with_list(job), needs=[build], after=others))
 
-        def add(queue: Queue, option: str, title: str, log: str) -> None:
-            job = Job(title, ["tests/system/run", option, *tests], _log(log), seconds, environment, whole_queue=True, form="live")
-            self._add(Step(title, queue, lambda: [job], needs=[self._build(preset, "programs")], after=self.peers))
-        add(Queue.TESTS, "--together", f"system tests, {name}", f"system-{name}")
-        add(Queue.ALONE, "--alone", f"system tests that measure time, {name}", f"system-{name}-alone")
+    def _system_job(self, title: str, tests: list[Test]) -> Job:
+        suite, alone = tests[0].suite, tests[0].alone
+        path = f"{LOGS}/{self.settings.name}-{suite}{'-alone' if alone else ''}"
+        environment = {**SYSTEM_ENVIRONMENTS.get(suite, {}), "CAIRN_SERVER": os.path.abspath(f"build/{tests[0].preset}/cairn-server"),
+                       "CAIRN_FIRST_TIER": "1" if self.settings.first_tier else ""}
+        return Job(title, ["tests/system/run", "--from", f"{path}.txt", "--costs", f"{path}.tsv"], f"{path}.log", self.limit, environment,
+                   whole_queue=True, form="live", keys=[test.key for test in tests], costs_file=f"{path}.tsv")
+
+    @staticmethod
+    def _with_list(job: Job) -> Callable[[], list[Job]]:
+        def make_jobs() -> list[Job]:
+            pathlib.Path(job.costs_file).unlink(missing_ok=True)
+            pathlib.Path(job.command[2]).write_text("".join(f"{name}\n" for _, name in job.keys), encoding="utf-8")
+            return [job]
+        return make_jobs
 
     # ---- Jobs that only compute ----
 
-    def _compute(self, name: str, preset: str, make_jobs: Callable[[], list[Job]]) -> None:
-        seconds = COMPUTE_SECONDS + self.settings.fuzz_seconds
-        self._add(Step(name, Queue.COMPUTE, lambda: [dataclasses.replace(job, seconds=seconds) for job in make_jobs()],
-                       needs=[self._build(preset)], after=[self.packages], idle=self.has_tests))
+    def _add_computations(self, title: str, tests: list[Test]) -> None:
+        tests = sorted(tests, key=self.seconds_of, reverse=True)
+        has_clang = any(test.counts for test in tests)      # the headers and the linters
+        after = [self._install("linters")] if has_clang else []
+        self.steps.append(Step(title, Queue.COMPUTE, lambda: [self._computation(test) for test in tests],
+                               needs=[self._build_for(tests[0])], after=after, idle=self.has_timed))
 
-    def _lint(self, name: str, option: str, counts: str) -> None:
-        command = ["tests/lint", option, *(["--changed"] if self.quick else [])]
-        self._compute(name, "release", lambda: [Job(name, command, _log(name.replace(" ", "-")), form="totals", counts=counts)])
+    def _computation(self, test: Test) -> Job:
+        log = f"{LOGS}/{test.suite}-{re.sub(r'[^a-z0-9_]+', '-', test.name.lower())}.log"
+        job = Job(test.name, list(test.command), log, self.limit, keys=[test.key])
+        if test.kind in ("layers", "lint"):
+            return dataclasses.replace(job, form="totals", counts=test.counts)
+        if test.kind == "fuzz":
+            return dataclasses.replace(job, command=[*test.command, *self._fuzzer_arguments(test.name)], summary=r"^Done \d+ runs")
+        name = test.name + (f" {test.command[-1]}" if test.kind == "seeds" else "")
+        return dataclasses.replace(job, name=name, environment=SIMULATION_ENVIRONMENT, summary=SIMULATION_SUMMARY)
 
-    def _simulations(self) -> list[Job]:
-        runs = list(simulations.QUICK if self.quick else simulations.STANDARD)
-        models = [("the rules of recovery hold in random histories with crashes, and planted mistakes are found", "tests/model/run"),
-                  ("the rules of synchronous replication hold in their model, and planted mistakes are found", "tests/model/sync/run")]
-        if fresh := self.settings.fresh_seeds:
-            seeds = f"{fresh[0]}..{fresh[-1]}"
-            runs += [(f"the simulated cluster keeps its promises over seeds {seeds}", f"--seeds {seeds}"),
-                     (f"simulated failovers keep their promises over seeds {seeds}", f"--failover --seeds {seeds}"),
-                     (f"simulated synchronous shards keep their guarantees over seeds {seeds}", f"--sync --seeds {seeds}")]
-            models += [(f"the rules of recovery hold over seeds {seeds}", f"tests/model/run --seeds {seeds}"),
-                       (f"the rules of synchronous replication hold over seeds {seeds}", f"tests/model/sync/run --seeds {seeds}")]
-        return [*[Job(name, command.split(), _log(f"model-{number}"), summary=SIMULATION_SUMMARY)
-                  for number, (name, command) in enumerate(models, 1)], *_simulator_jobs(runs, "release", "sim")]
-
-    def _fuzzers(self) -> list[Job]:
-        settings, jobs = self.settings, []
+    def _fuzzer_arguments(self, name: str) -> list[str]:
+        settings = self.settings
         if settings.fuzz_seconds:
             effort = [f"-max_total_time={settings.fuzz_seconds}", f"-seed={settings.seed or 0}"]        # 0: libFuzzer chooses
         else:
-            effort = [f"-runs={200 if self.quick else 5000}", f"-seed={settings.seed or 1}"]
-        for program in _programs("build/fuzz/fuzz/fuzz_*"):
-            name = os.path.basename(program)
-            # libFuzzer writes what it finds into the first folder, and fails if the second one is missing.
-            os.mkdir(corpus := os.path.join(settings.scratch, name))
-            jobs.append(Job(name, [program, *effort, "-rss_limit_mb=4096", "-max_len=65536", f"-artifact_prefix={LOGS}/{name}-",
-                                   corpus, f"tests/fuzz/seeds/{name.removeprefix('fuzz_')}"], _log(name), summary=r"^Done \d+ runs"))
-        return jobs
+            effort = [f"-runs={FUZZ_RUNS}", f"-seed={settings.seed or 1}"]
+        # libFuzzer writes what it finds into the first folder, and fails if the second one is missing.
+        os.mkdir(corpus := os.path.join(settings.scratch, name))
+        return [*effort, "-rss_limit_mb=4096", "-max_len=65536", f"-artifact_prefix={LOGS}/{name}-", corpus,
+                f"tests/fuzz/seeds/{name.removeprefix('fuzz_')}"]

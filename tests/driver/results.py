@@ -19,7 +19,9 @@ import json
 import re
 import time
 
-from scheduler import Job, Step
+from progress import Progress, measured_in
+from record import Key
+from scheduler import Job, Queue, Step
 
 TOTALS = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.M)
 CHECK_TOTALS = re.compile(r"Checks: (\d+), Failures: (\d+), Errors: (\d+)")
@@ -28,13 +30,14 @@ SKIPPED_TEST = re.compile(r"^skip  (.*)$", re.M)
 TROUBLE = re.compile(r"\berror\b|\bError\b|ERROR|FAILED|SUMMARY|undefined|Test unit|:[FE]:")
 FAILED_TEST = re.compile(r"^FAIL  .*(?:\n {6}.*){0,8}", re.M)      # with the first lines of its reason
 SAVED = ("passed", "failed", "skipped", "checked", "failures", "skips", "times")
-SLOWEST_SHOWN = 20
+SLOWEST_SHOWN = 10
+REFERENCE_CORES = 2             # a test that must run alone occupies this many for its whole time
 REPEATED_FAILURES_MAX = 5       # of each job, in the summary
 
 
 def read_list(path: str) -> list[str]:
     """The lines of a file, without comments and empty ones."""
-    with open(path) as f:
+    with open(path, encoding="utf-8-sig", errors="replace") as f:
         return [line for line in map(str.strip, f) if line and not line.startswith("#")]
 
 
@@ -59,13 +62,34 @@ class Results:
         self.skips: list[str] = []
         self.durations: list[tuple[float, str]] = []
         self.shown_bytes: dict[Job, int] = {}
+        self.costs: dict[Key, float] = {}       # the CPU seconds of what has passed
+        self.notes: list[str] = []              # lines for the summary
+        self.progress: Progress | None = None
 
     def fail(self, what: str, count: int = 1) -> None:
         self.failed += count
         self.failures.append(what)
         print(f"FAIL  {what}")
 
+    def count_check(self, title: str, complaint: str) -> None:
+        if complaint:
+            self.fail(f"{title}: {complaint}")
+        else:
+            self.passed += 1
+            print(f"ok    {title}")
+
+    def count_skip(self, job_name: str, what: str) -> None:
+        if self.expected_skips is None or any(fnmatch.fnmatchcase(what, pattern) for pattern in self.expected_skips):
+            self.skipped += 1
+            self.skips.append(f"{what} [{job_name}]")
+        else:
+            self.fail(f"{job_name}: a skip that is not in tests/expected-skips.txt: {what}")
+
     # ---- What the scheduler reports ----
+
+    def time_passed(self) -> None:
+        if self.progress:
+            self.progress.show()
 
     def job_running(self, job: Job) -> None:
         if job.form != "live":
@@ -140,15 +164,8 @@ class Results:
                 self.failures += ["  " + line[:300] for line in found.splitlines()]
         named = [re.sub(r" \(\d+\.\d s\):", ":", line, count=1) for line in SKIPPED_TEST.findall(text)]
         for what in named + ["a test that the log does not name"] * (skipped - len(named)):
-            self._count_skip(job, what)
+            self.count_skip(job.name, what)
         return str(passed)
-
-    def _count_skip(self, job: Job, what: str) -> None:
-        if self.expected_skips is None or any(fnmatch.fnmatchcase(what, pattern) for pattern in self.expected_skips):
-            self.skipped += 1
-            self.skips.append(f"{what} [{job.name}]")
-        else:
-            self.fail(f"{job.name}: a skip that is not in tests/expected-skips.txt: {what}")
 
     # ---- The record of a run ----
 
@@ -161,10 +178,21 @@ class Results:
         for step in steps:
             if ended := [job for job in step.jobs or [] if job.ended]:
                 self.times.append({**times_of(step.name, ended), "jobs": [times_of(job.name, [job]) for job in ended]})
+            for job in ended:
+                self._record_costs(job, step.queue == Queue.ALONE)
+
+    def _record_costs(self, job: Job, alone: bool) -> None:
+        """A build can take several jobs, in both tiers, and costs their sum."""
+        if job.costs_file:
+            self.costs |= {key: max(cpu, REFERENCE_CORES * wall if alone else 0) for key, cpu, wall, result in measured_in(job)
+                           if result == "passed"}
+        elif job.passed:
+            self.costs[job.keys[0]] = self.costs.get(job.keys[0], 0) + job.cpu_seconds
 
     def save(self, path: str) -> None:
         with open(path, "w") as f:
-            json.dump({"elapsed": round(time.monotonic() - self.began, 2), **{name: getattr(self, name) for name in SAVED}}, f, indent=1)
+            json.dump({"elapsed": round(time.monotonic() - self.began, 2), **{name: getattr(self, name) for name in SAVED},
+                       "costs": [[*key, round(seconds, 2)] for key, seconds in self.costs.items()]}, f, indent=1)
 
     def continue_from(self, path: str) -> None:
         """Starts from the counts, the failures and the clock of the run that saved this file."""
@@ -172,6 +200,7 @@ class Results:
             with open(path) as f:
                 saved = json.load(f)
             vars(self).update({name: saved[name] for name in SAVED})
+            self.costs = {(suite, name): seconds for suite, name, seconds in saved["costs"]}
             self.began -= saved["elapsed"]
         except (OSError, ValueError, KeyError) as e:
             self.fail(f"the results of the previous run cannot be read from {path}: {e}")
@@ -193,6 +222,8 @@ class Results:
             if lines:
                 print(f"\n{title}:\n  " + "\n  ".join(lines))
         print(f"\ntook {time.monotonic() - self.began:.0f} s, CPU {sum(step['cpu'] for step in self.times):.0f} s; logs are in build/logs")
+        for line in self.notes:
+            print(line)
         if self.checked:
             print("checked besides the tests: " + ", ".join(f"{count} {what}" for what, count in sorted(self.checked.items())))
         print(f"{self.passed} passed, {self.failed} failed" + (f", {self.skipped} skipped" if self.skipped else ""))

@@ -48,12 +48,15 @@ class Job:
     summary: str = ""                       # a regular expression for the line of the log that is shown after success
     counts: str = ""                        # what the totals in its log count, if that is not tests
     good_statuses: tuple[int, ...] = (0,)
+    keys: list[tuple[str, str]] = dataclasses.field(default_factory=list)      # its rows in tests/costs.tsv
+    costs_file: str = ""                    # where it writes the cost of each test, if it runs several
     # Set by the scheduler:
     started: float = 0
     ended: float = 0
     cpu_seconds: float = 0
     status: int | None = None               # negative: a signal
     timed_out: bool = False
+    passed: bool = False
 
 
 @dataclasses.dataclass(eq=False)
@@ -80,12 +83,23 @@ class Observer(Protocol):
     def job_running(self, job: Job) -> None: ...
     def job_ended(self, job: Job) -> bool: ...              # True if it passed
     def step_left_out(self, step: Step, why: str) -> None: ...
+    def time_passed(self) -> None: ...
 
 
 class Interrupted(Exception):
     def __init__(self, number: int) -> None:
         super().__init__(signal.Signals(number).name)
         self.number = number
+
+
+def interrupt(number: int) -> None:
+    raise Interrupted(number)
+
+
+def handle_stop_signals(handle: Callable[[int], None]) -> None:
+    for number in STOP_SIGNALS:
+        if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:       # nohup
+            signal.signal(number, lambda received, _: handle(received))
 
 
 def _prepare_child(idle: bool) -> None:
@@ -120,11 +134,9 @@ class Scheduler:
         self.stop_signal = 0
 
     def run(self) -> None:
-        """Raises Interrupted after SIGINT, SIGTERM or SIGHUP."""
+        """Raises Interrupted after SIGINT, SIGTERM or SIGHUP. After its end, these signals raise it at once."""
         _prctl(PR_SET_CHILD_SUBREAPER, 1)       # a server that a job leaves behind becomes our child, even if it is a daemon
-        for number in STOP_SIGNALS:
-            if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:       # nohup
-                signal.signal(number, lambda received, _: setattr(self, "stop_signal", received))
+        handle_stop_signals(lambda received: setattr(self, "stop_signal", received))
         try:
             while not all(step.done() for step in self.steps):
                 if self.stop_signal:
@@ -135,8 +147,12 @@ class Scheduler:
                     self._fill(queue)
                 time.sleep(POLL_SECONDS)
                 self._watch()
+                self.observer.time_passed()
         finally:
             self._end_descendants()
+            handle_stop_signals(interrupt)
+        if self.stop_signal:
+            raise Interrupted(self.stop_signal)
 
     # ---- Starting ----
 
@@ -184,7 +200,8 @@ class Scheduler:
 
     def _finish(self, step: Step, job: Job, status: int) -> None:
         job.status, job.ended = status, time.monotonic()
-        if not self.observer.job_ended(job):
+        job.passed = self.observer.job_ended(job)
+        if not job.passed:
             step.failed = True
 
     def _watch(self) -> None:

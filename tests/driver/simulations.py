@@ -1,9 +1,41 @@
-"""simulations.py - the runs of the cluster simulator in each tier. A run is what it shows, and its arguments.
+"""simulations.py - the runs of the cluster simulator and of the models. tests/costs.tsv says in which tier each of them is.
 
-The standard tier plays every kind of history on a short range of seeds, and the extended tier continues those ranges. The longest runs of
-a list come first.
+Every mode plays a short range of seeds, a long range that continues it, and new seeds that differ from commit to commit. A seed that has
+found a fault gets a run of its own, so that it is played for ever.
 """
 from __future__ import annotations
+
+from typing import NamedTuple
+
+SIMULATOR, RECOVERY_MODEL, SYNC_MODEL = "sim", "tests/model/run", "tests/model/sync/run"
+
+# The subject of a run comes from the first of these words that it has, and is "cluster" otherwise.
+SUBJECTS = {RECOVERY_MODEL: "durability", SYNC_MODEL: "sync", "--regions": "region", "--group": "group", "--moving": "migration",
+            "--sync": "sync", "--last-copy": "replication"}
+
+
+class Run(NamedTuple):
+    name: str                   # what it shows
+    arguments: str
+    program: str = SIMULATOR
+
+    def command(self, preset: str) -> tuple[str, ...]:
+        return (f"build/{preset}/sim/sim" if self.program == SIMULATOR else self.program, *self.arguments.split())
+
+    @property
+    def subject(self) -> str:
+        words = [self.program, *self.arguments.split()]
+        return next((subject for word, subject in SUBJECTS.items() if word in words), "cluster")
+
+    @property
+    def folders(self) -> tuple[str, ...]:
+        """Where the code of this run is."""
+        if self.program != SIMULATOR:
+            return (self.program.rpartition("/")[0],)
+        words = set(self.arguments.split())
+        users = {"sync": {"--sync", "--group", "--regions"}, "regions": {"--regions"}, "plan": {"--planner"}}
+        return ("tests/sim", *(f"tests/sim/{folder}" for folder, modes in users.items() if modes & words))
+
 
 # The broken rules of synchronous replication that the simulator must find (tests/sim/sync/plants.c).
 SYNC_PLANTS = ("replica_unsynced master_unsynced any_replica ack_any_term read_unheld replica_unheld no_lease lease_ignored "
@@ -18,74 +50,105 @@ SWITCHOVER_PLANTS = "no_catch_up promise_forgotten".split()
 
 # The search for a planted bug stops at the first history that shows it. For these rare ones it starts at a seed that is known to do so.
 # If a change of the simulator makes that untrue, the search merely takes longer.
-FIRST_SEEDS = {("--sync", "ack_any_term"): 328, ("--sync", "no_lease"): 389, ("--sync", "store_old_term"): 207,
+FIRST_SEEDS = {("--sync", "ack_any_term"): 572, ("--sync", "no_lease"): 389, ("--sync", "store_old_term"): 868,
                ("--sync", "witness_forgets"): 402, ("--sync", "off_at_once"): 85, ("--sync --moving", "done_early"): 59,
                ("--last-copy", 2): 161, ("--moving", 4096): 1087, ("--regions", "old_generation_counts"): 4,
                ("--regions", "standby_stands"): 5, ("--regions", "surplus_kept"): 3, ("--regions", "oldest_copy"): 4,
                ("--regions", "no_wait"): 3, ("--regions", "no_refetch"): 11, ("--regions --group", "no_catch_up"): 3,
                ("--regions --group", "promise_forgotten"): 25}
 
-# What is shown, the mode, and the last seed of the standard tier and of the extended tier.
-RANGES = [
-    ("simulated failovers keep their promises", "--failover", 300, 10000),
-    ("simulated slot moves between synchronous shards lose no write", "--sync --moving", 30, 300),
-    ("simulated synchronous shards lose no write and serve no stale read", "--sync", 100, 1000),
-    ("simulated sick masters are replaced in time, and no others", "--sync --sick", 200, 1000),
-    ("a simulated replica group loses no write, and recovers from wipes and changes of its list", "--group", 60, 300),
-    ("a simulated replica group replaces a sick master", "--group --sick", 20, 60),
-    ("the simulated cluster keeps its promises", "", 50, 300),
-    ("a simulated new cluster agrees in time", "--creating", 50, 1000),
-    ("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),
-    ("a replica that has missed its master's last claim takes over all its slots", "--last-claim", 50, 500),
-    ("nodes that return empty or exchange their addresses erase no last copy", "--last-copy", 50, 400),
-    ("a simulated cluster survives one zone after another, and knows what it would not survive", "--sync --zones", 50, 200),
-    ("the planner's steps are safe and its jobs end, despite faults and a second planner", "--planner", 40, 400),
-    ("a simulated cluster in two regions survives outages, switchovers and disasters", "--regions", 6, 16),
-    ("simulated synchronous shards in two regions survive outages, switchovers and disasters", "--regions --sync", 6, 16),
-    ("a simulated replica group in two regions survives outages, switchovers and disasters", "--regions --group", 6, 12),
-    ("simulated failovers under the rules for large clusters keep their promises", "--failover --nodes 36", 3, 15),
+
+class Mode(NamedTuple):
+    shown: str
+    arguments: str
+    short: int                  # the last seed of the short range
+    long: int = 0               # the last seed of the long range
+    program: str = SIMULATOR
+
+    def over(self, first: int, last: int, seeds: str = "") -> Run:
+        return Run(f"{self.shown} over {seeds or f'seeds {first}..{last}'}", f"{self.arguments} --seeds {first}..{last}", self.program)
+
+
+MODES = [
+    Mode("simulated failovers keep their promises", "--failover", 300, 10000),
+    Mode("simulated slot moves between synchronous shards lose no write", "--sync --moving", 30, 300),
+    Mode("simulated synchronous shards lose no write and serve no stale read", "--sync", 100, 1000),
+    Mode("simulated sick masters are replaced in time, and no others", "--sync --sick", 200, 1000),
+    Mode("a simulated replica group loses no write, and recovers from wipes and changes of its list", "--group", 60, 300),
+    Mode("a simulated replica group replaces a sick master", "--group --sick", 20, 60),
+    Mode("the simulated cluster keeps its promises", "", 50, 300),
+    Mode("a simulated new cluster agrees in time", "--creating", 50, 1000),
+    Mode("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),
+    Mode("a replica that has missed its master's last claim takes over all its slots", "--last-claim", 50, 500),
+    Mode("nodes that return empty or exchange their addresses erase no last copy", "--last-copy", 50, 400),
+    Mode("a simulated cluster survives one zone after another, and knows what it would not survive", "--sync --zones", 50, 200),
+    Mode("the planner's steps are safe and its jobs end, despite faults and a second planner", "--planner", 40, 400),
+    Mode("a simulated cluster in two regions survives outages, switchovers and disasters", "--regions", 6, 16),
+    Mode("simulated synchronous shards in two regions survive outages, switchovers and disasters", "--regions --sync", 6, 16),
+    Mode("a simulated replica group in two regions survives outages, switchovers and disasters", "--regions --group", 6, 12),
+    Mode("simulated failovers under the rules for large clusters keep their promises", "--failover --nodes 36", 3, 15),
+    Mode("simulated slot migrations keep their promises", "--moving", 50),
+    Mode("a candidate that loses and leaves its shard blocks no later election", "--lost-election", 100),
 ]
+# On their short range, 99 of 100 failovers must take at most 1.3 node timeouts. A few new seeds say nothing about that share, so they only
+# check the rules.
+MEASURING_MODES = [
+    Mode("a crashed master is replaced", "--measure --timeout 2000", 400),
+    *[Mode(f"the masters of a lost {outage} are replaced", f"--lose {outage}", 100) for outage in ("minority", "machine", "zone")],
+]
+# Without arguments, a model plays its own range of seeds and then its planted mistakes.
+MODELS = [Mode("the rules of recovery hold", "", 500, program=RECOVERY_MODEL),
+          Mode("the rules of synchronous replication hold", "", 100, program=SYNC_MODEL)]
 JOB_SEEDS_MAX = 2500        # a longer range is divided, so that all cores can work on it
 
 
-def _seeds(shown: str, mode: str, first: int, last: int) -> list[tuple[str, str]]:
-    parts = [f"{start}..{min(start + JOB_SEEDS_MAX - 1, last)}" for start in range(first, last + 1, JOB_SEEDS_MAX)]
-    return [(f"{shown} over seeds {part}", f"{mode} --seeds {part}") for part in parts]
+def _long_range(mode: Mode) -> list[Run]:
+    return [mode.over(first, min(first + JOB_SEEDS_MAX - 1, mode.long)) for first in range(mode.short + 1, mode.long + 1, JOB_SEEDS_MAX)]
 
 
-def _planted(mode: str, seeds: int, bugs: list) -> list[tuple[str, str]]:
+def _planted(mode: str, seeds: int, bugs: list) -> list[Run]:
     firsts = {bug: FIRST_SEEDS.get((mode, bug), 1) for bug in bugs}
-    return [(f"the simulator finds planted bug {bug}{mode and ' with ' + mode}",
-             f"{mode} --seeds {first}..{first + seeds - 1} --plant {bug}") for bug, first in firsts.items()]
+    return [Run(f"the simulator finds planted bug {bug}{mode and ' with ' + mode}",
+                f"{mode} --seeds {first}..{first + seeds - 1} --plant {bug}") for bug, first in firsts.items()]
 
 
-STANDARD = [
-    *[run for shown, mode, last, _ in RANGES for run in _seeds(shown, mode, 1, last)],
-    *_seeds("simulated slot migrations keep their promises", "--moving", 1, 50),
-    ("a simulated failover takes at most 1.3 node timeouts", "--measure --seeds 1..400 --timeout 2000 --limit 1.3"),
-    *[(f"failovers take at most 1.3 node timeouts when a {outage} is lost", f"--lose {outage} --seeds 1..100 --limit 1.3")
-      for outage in ("minority", "machine", "zone")],
-    ("a candidate that loses and leaves its shard blocks no later election", "--lost-election --seeds 1..100"),
-    ("the simulator finds lost writes or stale reads without synchronous replication", "--sync --seeds 1..100 --plant mode_off"),
+def with_new_seeds(first: int, count: int) -> list[Run]:
+    """Two runs of each mode, so that they can be in different tiers. The first plays `count` seeds, or a few if that is 0."""
+    runs = []
+    for mode in MODES + MEASURING_MODES + MODELS:
+        few = max(1, mode.short // (20 if mode in MEASURING_MODES else 4))
+        more = first + (count or few)
+        runs += [mode.over(first, more - 1, "new seeds"), mode.over(more, more + 4 * few - 1, "more new seeds")]
+    return runs
+
+
+RUNS = [
+    Run("the rules of recovery hold in random histories with crashes, and planted mistakes are found", "", RECOVERY_MODEL),
+    Run("the rules of synchronous replication hold in their model, and planted mistakes are found", "", SYNC_MODEL),
+    *[mode.over(1, mode.short) for mode in MODES],
+    *[Run(f"{mode.shown} within 1.3 node timeouts", f"{mode.arguments} --seeds 1..{mode.short} --limit 1.3") for mode in MEASURING_MODES],
+    *[run for mode in MODES for run in _long_range(mode)],
+    Run("the simulator finds lost writes or stale reads without synchronous replication", "--sync --seeds 1..100 --plant mode_off"),
     # These seeds have found rare faults of the core.
-    ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
-    ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
-    ("a node with a hung disk does not vote in an election that is over", "--sync --sick --seed 84281"),
-    ("a node that crashes while it adopts an activation can start again", "--regions --group --seed 28"),
-    ("a replaced master that votes keeps the promises", "--failover --seeds 7042200..7042219"),
+    Run("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
+    Run("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
+    Run("a node with a hung disk does not vote in an election that is over", "--sync --sick --seed 84281"),
+    Run("a node that crashes while it adopts an activation can start again", "--regions --group --seed 28"),
+    Run("a replaced master that votes keeps the promises", "--failover --seeds 7042200..7042219"),
     # A TAKEOVER in the epoch of another node's election, and a planned failover whose master lost the end of its log in a crash.
-    *[(f"the failovers of seed {seed} keep their promises", f"--failover --seed {seed}") for seed in (7081812, 7113450, 7119887)],
+    *[Run(f"the failovers of seed {seed} keep their promises", f"--failover --seed {seed}") for seed in (7081812, 7113450, 7119887)],
     # Some of these leave slots to an operator (see the known limits in docs/internals/cluster.md).
-    *[(f"the slot migrations of seed {seed} keep their promises", f"--moving --seed {seed}")
+    *[Run(f"the slot migrations of seed {seed} keep their promises", f"--moving --seed {seed}")
       for seed in (21024, 22837, 23666, 25933, 26639, 31890, 50403)],
-]
-EXTENDED = [
-    *[run for shown, mode, done, last in RANGES for run in _seeds(shown, mode, done + 1, last)],
-    ("simulated slot migrations survive every fault at every step", "--moving --seeds 601..1000 --all-cells"),
-    ("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),
-    ("simulated failovers among a hundred nodes keep their promises", "--failover --seed 1 --nodes 100 --seconds 15"),
-    ("a simulated cluster of 120 nodes settles in time after each fault, and is quiet at rest", "--large --nodes 120"),
-    ("a simulated new cluster of a hundred nodes agrees in time", "--creating --seeds 1..5 --nodes 100"),
+    # These seeds have found faults of the checker.
+    Run("a winner whose stall was undetected is replaced in turn", "--sync --sick --seed 130523"),
+    Run("a record that is lost with a sick shard's only member does not count as a copy", "--sync --sick --seed 133425"),
+    Run("a record that is lost with a shard's only member does not count as a copy", "--sync --seed 500000472"),
+    Run("simulated slot migrations survive every fault at every step", "--moving --seeds 601..1000 --all-cells"),
+    Run("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),
+    Run("simulated failovers among a hundred nodes keep their promises", "--failover --seed 1 --nodes 100 --seconds 15"),
+    Run("a simulated cluster of 120 nodes settles in time after each fault, and is quiet at rest", "--large --nodes 120"),
+    Run("a simulated new cluster of a hundred nodes agrees in time", "--creating --seeds 1..5 --nodes 100"),
     *_planted("", 400, [1, 2, 4, 8]),
     # Bug 262144 does harm too rarely; test_ballot.c has it.
     *_planted("--failover", 1200, [16, 32, 64, 128, 256, 512]),
@@ -100,13 +163,6 @@ EXTENDED = [
     *_planted("--sync --sick", 10000, SICK_PLANTS),
     *_planted("--sync --moving", 10000, SYNC_MOVING_PLANTS),
 ]
-SANITIZED = [("the simulated cluster is clean under the address sanitizer", "--seeds 1..20"),
-             ("the planner is clean under the address sanitizer", "--planner --seeds 1..5"),
-             ("a simulated replica group is clean under the address sanitizer", "--group --seeds 1..10")]
-QUICK = [
-    ("simulated failovers keep their promises over 300 seeds", "--failover --seeds 1..300"),
-    ("simulated slot migrations keep their promises over 50 seeds", "--moving --seeds 601..650"),
-    ("the simulated cluster keeps its promises over 50 seeds", "--seeds 1..50"),
-    ("simulated synchronous shards lose no write and serve no stale read over 100 seeds", "--sync --seeds 1..100"),
-    ("the simulator finds planted bug 16", "--failover --seeds 1..1200 --plant 16"),
-]
+SANITIZED = [Run("the simulated cluster is clean under the address sanitizer", "--seeds 1..20"),
+             Run("the planner is clean under the address sanitizer", "--planner --seeds 1..5"),
+             Run("a simulated replica group is clean under the address sanitizer", "--group --seeds 1..10")]

@@ -102,6 +102,6 @@ def _() -> None:
     check_trims_by_range(500)
 
 
-@test("trims of more than 100,000 entries leave what they leave in Redis, also on replicas and after kill -9", seconds=240, extended=True)
+@test("trims of more than 100,000 entries leave what they leave in Redis, also on replicas and after kill -9", seconds=240)
 def _() -> None:
     check_trims_by_range(10_000)

@@ -6,7 +6,7 @@
 
 A test fails by raising, and leaves out what cannot be done here with skip("why"). Every test has a time limit. Tests run
 in lanes side by side (lanes.py); test(..., alone=True) is one that measures time and needs the machine for itself.
-test(..., extended=True) is one that `tests/run` leaves to its second tier; README.md says when that is allowed.
+The tier of each test is in tests/costs.tsv.
 """
 import concurrent.futures
 import fnmatch
@@ -34,16 +34,23 @@ class TooSlow(BaseException):
 
 
 class Test:
-    def __init__(self, name, group, run, seconds, alone, extended):
+    def __init__(self, name, group, run, seconds, alone):
         self.name, self.group, self.run, self.seconds, self.alone = name, group, run, seconds, alone
-        self.extended, self.folder = extended, ""
+        self.folder, self.title = "", f"{group}: {name}"
 
 
-def test(name, seconds=120, alone=False, extended=False):
+def test(name, seconds=120, alone=False):
     def register(function):
-        _tests.append(Test(name, function.__module__.replace("test_", ""), function, seconds, alone, extended))
+        _tests.append(Test(name, function.__module__.replace("test_", ""), function, seconds, alone))
         return function
     return register
+
+
+def _check_names(path, names):
+    """The name identifies a test in tests/costs.tsv."""
+    for name in names:
+        if names.count(name) > 1 or name != " ".join(name.split()):
+            sys.exit(f"{path}: {name!r}: a test needs a name of its own, with single spaces between its words")
 
 
 def load(top):
@@ -57,7 +64,11 @@ def load(top):
                 sys.exit(f"{path}: {found[0].strip()}: test files do not import each other; move what they share to harness/")
         spec = importlib.util.spec_from_file_location(module, path)
         sys.modules[module] = importlib.util.module_from_spec(spec)
-        spec.loader.exec_module(sys.modules[module])
+        try:
+            spec.loader.exec_module(sys.modules[module])
+        except SystemExit:
+            sys.exit(f"{path}: the file calls exit() when it is loaded; a test that cannot run here calls skip()")
+        _check_names(path, [each.name for each in _tests[known:]])
         for each in _tests[known:]:
             each.folder = os.path.relpath(os.path.dirname(path), top)
 
@@ -113,37 +124,39 @@ def _matches(pattern, each):
     """A "^" stands for the beginning, so "^faults:" leaves out the group file_faults. A "/" at the end marks a folder."""
     if pattern.endswith("/"):
         return os.path.basename(pattern[:-1]) == each.folder
-    return pattern == each.group or fnmatch.fnmatch(f"^{each.group}: {each.name}".lower(), f"*{pattern.lower()}*")
+    return pattern == each.group or fnmatch.fnmatch(f"^{each.title}".lower(), f"*{pattern.lower()}*")
 
 
-def run(patterns, ports, use_ports, costs_path, list_only=False, alone=None, extended=None):
+def choose(patterns, titles=None, alone=None):
     """
+    Returns the tests that match a pattern, or all without patterns, and a message for each pattern or title that no test has.
+    titles: only the tests with exactly these titles.
+    alone: True takes only the tests that measure time, False only the others.
+    """
+    missing = [f"no test's name contains {p!r}" for p in patterns if not any(_matches(p, t) for t in _tests)]
+    missing += [f"no test is named {title!r}" for title in sorted((titles or set()) - {t.title for t in _tests})]
+    chosen = [t for t in _tests if (not patterns or any(_matches(p, t) for p in patterns)) and alone in (None, t.alone)]
+    return [t for t in chosen if titles is None or t.title in titles], missing
+
+
+def run(chosen, failed, ports, use_ports, costs_path):
+    """
+    failed: the number of failures so far.
     ports: first and last of them; use_ports(lane, lanes) takes a part of them for this process.
     costs_path: the file that gets the cost of each test.
-    alone: True runs only the chosen tests that measure time, False only the others.
-    extended: the same for the tests of the second tier.
     """
-    unmatched = [p for p in patterns if not any(_matches(p, t) for t in _tests)]
-    chosen = [t for t in _tests if (not patterns or any(_matches(p, t) for p in patterns)) and alone in (None, t.alone)]
-    chosen = [t for t in chosen if extended in (None, t.extended)]
-    for pattern in unmatched:
-        print(f"FAIL  no test's name contains {pattern!r}")
-    if list_only:
-        for each in chosen:
-            print(f"{each.group}: {each.name}")
-        return 1 if unmatched else 0
-    counts = {"passed": 0, "failed": len(unmatched), "skipped": 0}
+    counts = {"passed": 0, "failed": failed, "skipped": 0}
     failures = []
     record = costs.Record(costs_path)
 
     def report(each, result, detail, cost, printed):
-        record.add(f"{each.group}: {each.name}", result, cost)
+        record.add(each.title, result, cost)
         counts[result] += 1
         sys.stdout.write(printed)
         mark = {"passed": "ok  ", "failed": "FAIL", "skipped": "skip"}[result]
-        print(f"{mark}  {each.group}: {each.name} ({cost.wall:.1f} s)" + (f": {detail}" if result == "skipped" else ""))
+        print(f"{mark}  {each.title} ({cost.wall:.1f} s)" + (f": {detail}" if result == "skipped" else ""))
         if result == "failed":
-            failures.append(f"{each.group}: {each.name}")
+            failures.append(each.title)
             print("      " + detail.rstrip().replace("\n", "\n      "))
         sys.stdout.flush()
 

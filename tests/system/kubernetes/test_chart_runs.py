@@ -1,7 +1,4 @@
-"""The Helm chart on a real control plane, under writers that check every acknowledged write. CAIRN_KUBERNETES=long adds the long runs."""
-import os
-from typing import Callable
-
+"""The Helm chart on a real control plane, under writers that check every acknowledged write."""
 from harness import manual
 from harness.helm import DOMAIN, SECONDS, Release, Writer, kubectl, kubernetes, put_secret, shared_claim
 from harness.kubelet import ZONE, Kubelet
@@ -9,10 +6,7 @@ from harness.runner import equal, test, true
 from harness.server import wait_until
 
 NEVER = {"schedule": "0 0 29 2 *", "verifySchedule": "0 1 29 2 *"}
-
-
-def long_test(name: str) -> Callable[[Callable[[], None]], object]:
-    return test(name, seconds=3600, extended=True) if os.environ.get("CAIRN_KUBERNETES") == "long" else lambda _: None
+LONG_SECONDS = 3600
 
 
 def check_cluster(r: Release, shards: int, copies: int, spares: int = 0) -> None:
@@ -83,7 +77,8 @@ def _() -> None:
             writer.check()
 
 
-@long_test("a cluster keeps every write through upgrades, scaling, a rollback and the loss of a zone, and is restored in another shape")
+@test("a cluster keeps every write through upgrades, scaling, a rollback and the loss of a zone, and is restored in another shape",
+      seconds=LONG_SECONDS)
 def _() -> None:
     with kubernetes() as k:
         r, copy, backups = Release(k, "db"), Release(k, "copy"), repository(k)
@@ -125,7 +120,8 @@ def _() -> None:
         equal(copy.ready(), set(), "empty pods neither found another cluster nor restore the backup again")
 
 
-@long_test("a group keeps every write through scaling, an upgrade, new credentials, and the loss of a zone and of a volume")
+@test("a group keeps every write through scaling, an upgrade, new credentials, and the loss of a zone and of a volume",
+      seconds=LONG_SECONDS)
 def _() -> None:
     with kubernetes() as k:
         r = Release(k, "db")
@@ -161,7 +157,7 @@ def _() -> None:
         writer.check()
 
 
-@long_test("a single server is backed up on schedule, refuses a lost volume, and is restored by a new installation")
+@test("a single server is backed up on schedule, refuses a lost volume, and is restored by a new installation", seconds=LONG_SECONDS)
 def _() -> None:
     with kubernetes() as k:
         r, backups = Release(k, "db"), {**repository(k), "keySecret": put_secret(k, "key", {"backup.key": "5a" * 32})}
@@ -185,7 +181,7 @@ def _() -> None:
         writer.check()
 
 
-@long_test("without zones, a group with a witness is spread over the machines")
+@test("without zones, a group with a witness is spread over the machines", seconds=LONG_SECONDS)
 def _() -> None:
     with kubernetes() as k:
         kubectl(k, "label", "nodes", "--all", ZONE + "-")
@@ -198,7 +194,7 @@ def _() -> None:
             writer.check()
 
 
-@long_test("the plain manifest makes a cluster with a password, takes a new image, and replaces a lost volume")
+@test("the plain manifest makes a cluster with a password, takes a new image, and replaces a lost volume", seconds=LONG_SECONDS)
 def _() -> None:
     with kubernetes() as k:
         r = Release(k, put_secret(k, "cairn", {"password": "secret"}))
@@ -213,7 +209,7 @@ def _() -> None:
                    SECONDS, "cairn-cluster check has no finding", 3)
 
 
-@long_test("helm fails when a restore is abandoned, although the pod becomes ready, and no later restore deletes its data")
+@test("helm fails when a restore is abandoned, although the pod becomes ready, and no later restore deletes its data", seconds=LONG_SECONDS)
 def _() -> None:
     with kubernetes() as k:
         r, backups = Release(k, "db"), repository(k)
@@ -230,7 +226,7 @@ def _() -> None:
             writer.check()
 
 
-@long_test("a cluster that is installed again with more shards continues on its volumes, and is emptied before it shrinks")
+@test("a cluster that is installed again with more shards continues on its volumes, and is emptied before it shrinks", seconds=LONG_SECONDS)
 def _() -> None:
     with kubernetes() as k:
         r = Release(k, "db")

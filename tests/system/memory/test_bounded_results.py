@@ -259,7 +259,7 @@ def _() -> None:
         equal(c.must("SET", "k", "v"), b"OK")
 
 
-@test("a transaction of millions of writes is applied and reported by a replica in bounded memory", seconds=SECONDS, extended=True)
+@test("a transaction of millions of writes is applied and reported by a replica in bounded memory", seconds=SECONDS)
 def _() -> None:
     fields = 1_100_000                                            # a copy is logged as two commands for each field that expires
     with Watched() as master, Watched(notify_keyspace_events="Kh") as replica, master.client() as c, replica.client() as listener:

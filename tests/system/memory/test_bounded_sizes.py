@@ -49,14 +49,13 @@ def _() -> None:
     replace_small_values(("MSET",), ("MGET",), SMALL_KEYS)
 
 
-@test("memory stays within its bound when large values replace the fields of a big hash, of which some stay in use", seconds=SECONDS,
-      extended=True)
+@test("memory stays within its bound when large values replace the fields of a big hash, of which some stay in use", seconds=SECONDS)
 def _() -> None:
     replace_small_values(("HSET", "hash"), ("HMGET", "hash"), 1)
 
 
 @test("memory stays within its bound when millions of short members are added, which take more memory to write than to hold",
-      seconds=SECONDS, extended=True)
+      seconds=SECONDS)
 def _() -> None:
     if LIMIT:
         skip("this test needs its own maxmemory")

@@ -47,7 +47,7 @@ def _() -> None:
             equal([pending(c, "g"), c.must("XLEN", "s")], [{"second": 3}, count])
 
 
-@test("all pending entries of a long stream are read again, claimed and released in bounded memory", seconds=2 * SECONDS, extended=True)
+@test("all pending entries of a long stream are read again, claimed and released in bounded memory", seconds=2 * SECONDS)
 def _() -> None:
     half = COUNT // 2
     with Watched() as server:
@@ -67,7 +67,7 @@ def _() -> None:
             equal(c.must("XPENDING", "s", "g")[0], COUNT)
 
 
-@test("all pending entries of a long stream are acknowledged, deleted and trimmed in bounded memory", seconds=2 * SECONDS, extended=True)
+@test("all pending entries of a long stream are acknowledged, deleted and trimmed in bounded memory", seconds=2 * SECONDS)
 def _() -> None:
     half = COUNT // 2
     with Watched() as server:

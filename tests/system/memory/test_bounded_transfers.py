@@ -115,8 +115,7 @@ def _() -> None:
         equal([c.must("LLEN", "large"), c.must("GET", "small")], [20 * MB // RANDOM_BYTES, b"1"])
 
 
-@test("a cluster's backup with a key beyond the default proto-max-bulk-len is exported, by a server with little memory", seconds=SECONDS,
-      extended=True)
+@test("a cluster's backup with a key beyond the default proto-max-bulk-len is exported, by a server with little memory", seconds=SECONDS)
 def _() -> None:
     need_tool()
     repository, folder = Repository(), temporary_folder()

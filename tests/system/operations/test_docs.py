@@ -123,7 +123,7 @@ def _():
 
 
 # Files of other projects, and those that a build or a test run generates.
-OUTSIDE_THE_TREE = {"rocksdb/c.h", "db/c.cc", "rdb.c", "test_vsets.py", "tables.c", "system-costs*.tsv",
+OUTSIDE_THE_TREE = {"rocksdb/c.h", "db/c.cc", "rdb.c", "test_vsets.py", "tables.c", "system-costs.tsv",
                     "tools/cairn-check", "tools/cairn-snapshot"}
 
 

@@ -13,7 +13,7 @@ from harness.data_sets import NUMBER, copy_of, digits, load
 from harness.lanes import Admission
 from harness.processors import Usage
 from harness.runner import equal, side_by_side, skip, test, true
-from harness.server import Server, must, temporary_folder
+from harness.server import HERE, Server, must, temporary_folder
 
 REPLIES = [
     b"+OK\r\n", b"+a\rb\r\n", b"-ERR no\r\n", b":-7\r\n", b":9223372036854775807\r\n", b"$0\r\n\r\n", b"$4\r\n\r\n\0\xff\r\n", b"$-1\r\n",
@@ -79,6 +79,17 @@ def _() -> None:
             true("do not import each other" in str(refusal), str(refusal))
         else:
             true(False, f"{line} was accepted")
+
+
+@test("a test file is refused if it exits when it is loaded, or if a name cannot identify its test")
+def _() -> None:
+    for code, reason in [("raise SystemExit(0)", "calls exit()"), ("test('a ')(lambda: 0)", "single spaces"),
+                         ("test('a')(lambda: 0); test('a')(lambda: 0)", "a name of its own")]:
+        path = pathlib.Path(temporary_folder(), "test_faulty.py")
+        path.write_text(f"from harness.runner import test\n{code}\n")
+        program = f"from harness import runner; runner.load({str(path.parent)!r})"
+        done = subprocess.run([sys.executable, "-B", "-c", program], cwd=pathlib.Path(HERE).parent, capture_output=True, text=True)
+        true(done.returncode == 1 and reason in done.stderr, f"{code}: {done.stderr}")
 
 
 @test("a data set is built once for callers that ask at the same time, each gets its own copy, and a failed build is not kept")

@@ -116,7 +116,7 @@ def _() -> None:
     check_slow_library(b"2.8e7", 1)
 
 
-@test("a library that was accepted once loads however long that takes, also on a replica", seconds=300, extended=True)
+@test("a library that was accepted once loads however long that takes, also on a replica", seconds=300)
 def _() -> None:
     check_slow_library(b"1.4e8", 0)
 

@@ -1,7 +1,4 @@
-"""Slots that move between synchronous shards: no acknowledged write is lost and no read is stale, whichever side fails at whichever step.
-
-CAIRN_SYNC_MOVES=all adds the remaining combinations of fault, side and step.
-"""
+"""Slots that move between synchronous shards: no acknowledged write is lost and no read is stale, whichever side fails at any step."""
 import itertools
 import os
 import shutil
@@ -81,14 +78,11 @@ def add_fault_test(fault: str, side: str, steps: tuple[str, ...]) -> None:
                 fail_at(c, workload, fault, side, step)
 
 
-if os.environ.get("CAIRN_SYNC_MOVES") == "all":
-    for _fault, _side in itertools.product((KILLED, PAUSED, SHARD_KILLED, REPLACED), ("source", "target")):
-        add_fault_test(_fault, _side, tuple(STEPS))
-else:
-    add_fault_test(KILLED, "source", tuple(STEPS))
-    add_fault_test(KILLED, "target", tuple(STEPS))
-    add_fault_test(PAUSED, "target", ("leaving", "claiming"))
-    add_fault_test(SHARD_KILLED, "source", ("claimed",))
+for _fault, _side in itertools.product((KILLED, PAUSED, SHARD_KILLED, REPLACED), ("source", "target")):
+    add_fault_test(_fault, _side, tuple(STEPS))
+# These parts of the tests above are cheap enough for an earlier tier.
+add_fault_test(PAUSED, "target", ("leaving", "claiming"))
+add_fault_test(SHARD_KILLED, "source", ("claimed",))
 
 
 # ---- While the outcome is open ----
