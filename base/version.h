@@ -6,6 +6,6 @@
 #ifndef CAIRN_BASE_VERSION_H
 #define CAIRN_BASE_VERSION_H
 
-#define CAIRN_VERSION "0.8.0"
+#define CAIRN_VERSION "0.8.1"
 
 #endif
