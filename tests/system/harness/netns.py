@@ -18,7 +18,7 @@ import shutil
 import subprocess
 import time
 
-from harness.runner import skip
+from harness.runner import NoNamespaces, skip
 from harness.server import Server, wait_until
 
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -113,7 +113,7 @@ class Network:
             self.wire()
         except (OSError, AssertionError) as e:
             self.__exit__()
-            skip(f"network namespaces are not permitted here: {str(e)[:150]}")
+            raise NoNamespaces(e) from e
         return self
 
     def __exit__(self, *_):

@@ -18,7 +18,7 @@ import signal
 import sys
 import traceback
 
-from harness import costs, lanes, thread_errors
+from harness import costs, lanes, thread_errors, user_namespace
 
 _IMPORT_OF_TESTS = re.compile(r"\n *(?:from|import) [\w., ]*\btest_\w+")
 
@@ -27,6 +27,13 @@ _tests = []
 
 class Skipped(Exception):
     pass
+
+
+class NoNamespaces(Skipped):
+    """The test could not make a network namespace. A user namespace may still permit that."""
+
+    def __init__(self, error):
+        super().__init__(f"network namespaces are not permitted here: {str(error)[:150]}")
 
 
 class TooSlow(BaseException):
@@ -107,6 +114,9 @@ def _run_one(each):
         result, detail = "passed", ""
     except Skipped as e:
         result, detail = "skipped", str(e)
+        if isinstance(e, NoNamespaces):
+            signal.alarm(0)             # the other runner has its own limit
+            result, detail = user_namespace.run(each.title) or (result, detail)
     except TooSlow:
         result, detail = "failed", f"took longer than {2 * each.seconds} s\n" + traceback.format_exc(limit=-6)
     except (KeyboardInterrupt, SystemExit):

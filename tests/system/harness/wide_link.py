@@ -17,7 +17,7 @@ import struct
 import subprocess
 
 from harness.netns import Namespace
-from harness.runner import equal, skip
+from harness.runner import NoNamespaces, equal
 from harness.server import HERE, temporary_folder
 
 HOSTS = ("10.98.0.1", "10.98.0.2")
@@ -43,7 +43,7 @@ class WideLink:
             try:
                 devices = [self._add_side(stack, host) for host in HOSTS]
             except (OSError, subprocess.CalledProcessError) as e:
-                skip(f"network namespaces are not permitted here: {str(e)[:150]}")
+                raise NoNamespaces(e) from e
             self.relay = stack.enter_context(subprocess.Popen([_relay_program(), *map(str, devices), str(self.seed)], pass_fds=devices,
                                                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0))
             with contextlib.suppress(PermissionError):      # a real link does not stall when the machine is busy

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 from unittest import mock
 
-from harness import costs, resp, runner
+from harness import costs, resp, runner, user_namespace
 from harness.data_sets import NUMBER, copy_of, digits, load
 from harness.lanes import Admission
 from harness.processors import Usage
@@ -90,6 +90,17 @@ def _() -> None:
         program = f"from harness import runner; runner.load({str(path.parent)!r})"
         done = subprocess.run([sys.executable, "-B", "-c", program], cwd=pathlib.Path(HERE).parent, capture_output=True, text=True)
         true(done.returncode == 1 and reason in done.stderr, f"{code}: {done.stderr}")
+
+
+@test("a test that runs in a user namespace passes only if its own runner says so")
+def _() -> None:
+    with mock.patch("os.geteuid", return_value=1000):
+        passing = user_namespace.run("harness: a test file that imports another is refused")
+        missing = user_namespace.run("harness: no such test")
+    if passing is None or missing is None:
+        skip("user namespaces are not permitted here")
+        return
+    equal((passing, missing[0]), (("passed", ""), "failed"))
 
 
 @test("a data set is built once for callers that ask at the same time, each gets its own copy, and a failed build is not kept")
