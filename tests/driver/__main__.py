@@ -18,7 +18,7 @@ import record
 import recording
 from progress import Progress
 from results import Results, read_list
-from scheduler import Interrupted, Scheduler
+from scheduler import Interrupted, Scheduler, handle_stop_signals
 from tiers import BUDGETS, CHOICES, Tiers
 
 CHECK = "tiers"     # the kind that checks tests/costs.tsv
@@ -46,7 +46,7 @@ Kinds and subjects narrow the choice, as in `tests/run long region` or `tests/ru
 
     --list                  print the tier, the cost, the subject, the suite and the name of the chosen tests, and run none
     --prepare-extended      use idle processor time to build and analyze ahead for a later `tests/run extended`
-    --continue              add to the results of the previous run, and fail if that run failed
+    --continue              add to the results of the first tier, which has just run, and fail if it failed
 
     CI=true                           a skip fails the run unless tests/expected-skips.txt names it
     CAIRN_BASE=COMMIT                 files count as changed if they differ from this commit (default: tests/base-commit.txt)
@@ -56,6 +56,8 @@ Kinds and subjects narrow the choice, as in `tests/run long region` or `tests/ru
     CAIRN_JOBS=N                      compile jobs (default: the number of cores)
     CAIRN_FUZZ_SECONDS=N              run each fuzzer for this long (default: the same short run every time)"""
 OPTIONS = ("--list", "--prepare-extended", "--continue")
+# These add or rename system tests, which then have no recorded tier.
+LISTING_VARIABLES = ("CAIRN_FAULTS", "CAIRN_FAILOVERS", "CAIRN_DISASTERS", "CAIRN_MEMORY_LIMIT_MB", "VALKEY_JSON", "REDISBLOOM")
 RESULTS_PATH = f"{plan.LOGS}/results.json"
 
 
@@ -94,6 +96,8 @@ def read_request(words: list[str], cores: int, scratch: str) -> Request:
     for word in words:
         if word not in (*CHOICES, *KINDS, *SUBJECTS, *OPTIONS):
             raise UsageError(f"{word!r} is not a tier, a kind, a subject or an option")
+    for name in filter(os.environ.get, LISTING_VARIABLES):
+        raise UsageError(f"{name} changes the list of tests, so it works only with tests/system/run")
     choices, kinds, subjects, options = ([word for word in words if word in known] for known in (CHOICES, KINDS, SUBJECTS, OPTIONS))
     if len(set(choices)) > 1:
         raise UsageError(f"name only one of: {' '.join(CHOICES)}")
@@ -111,7 +115,7 @@ def first_new_seed(request: Request) -> int:
 
 def narrow(request: Request, tests: list[catalog.Test]) -> list[catalog.Test]:
     names = catalog.system_names(request.system_tests) if request.system_tests else None
-    return [test for test in tests if test.kind in (request.kinds or KINDS) and test.subject in (request.subjects or SUBJECTS) and
+    return [test for test in tests if test.kind in (request.kinds or KINDS) and test.subject in (request.subjects or [test.subject]) and
             (names is None or test.command or test.name in names)]
 
 
@@ -126,6 +130,10 @@ def describe_rest(request: Request, tiers: Tiers, chosen: list[catalog.Test]) ->
     commands = {1: "tests/run", 2: ".ci/run", 3: "tests/run all"}
     parts = [f"{left[tier]} to `{command}`" for tier, command in commands.items() if left[tier] and tier > last]
     return "tests left to other tiers: " + (", ".join(parts) or "none")
+
+
+def contents_of(request: Request, choice: str) -> str:
+    return " ".join([choice, *request.kinds, *request.subjects, *request.system_tests, "at", changes.commit() or "no commit"])
 
 
 def run_tests(request: Request, tiers: Tiers, chosen: list[catalog.Test], cores: int, results: Results) -> None:
@@ -173,7 +181,9 @@ def run(request: Request, cores: int, results: Results) -> None:
     if not request.kinds and not request.subjects and (tier := max(CHOICES[request.choice][0], default=0)) in BUDGETS:
         command, budget = BUDGETS[tier]
         results.notes.append(f"the recorded cost of {command} is {tiers.total_seconds(tier):.0f} of {budget} CPU seconds")
-    results.notes.append(describe_rest(request, tiers, chosen) if chosen or checks_tiers(request) else "no test's files have changed")
+    results.notes.append(describe_rest(request, tiers, chosen) if chosen or checks_tiers(request) else "no such test has changed")
+    if request.system_tests:
+        results.notes.append(f"CAIRN_SYSTEM has left out all system tests but these: {' '.join(request.system_tests)}")
 
 
 def run_and_report(request: Request, cores: int) -> int:
@@ -181,7 +191,7 @@ def run_and_report(request: Request, cores: int) -> int:
         print(f"CAIRN_SEED={request.settings.seed}")
     results = Results(read_list("tests/expected-skips.txt") if os.environ.get("CI") in ("true", "1") else None)
     if "--continue" in request.options:
-        results.continue_from(RESULTS_PATH)
+        results.continue_from(RESULTS_PATH, contents_of(request, "standard"))
     status = 1
     try:
         run(request, cores, results)
@@ -194,7 +204,7 @@ def run_and_report(request: Request, cores: int) -> int:
         results.fail("no test ran")
     try:
         if request.kinds != [CHECK]:        # the check measures nothing, and `record` may still need the last measurements
-            results.save(RESULTS_PATH)
+            results.save(RESULTS_PATH, contents_of(request, request.choice))
     except OSError as e:
         results.fail(f"the results cannot be saved: {e}")
     results.print_summary()
@@ -241,8 +251,11 @@ def main(words: list[str]) -> int:
         except (catalog.CatalogError, record.RecordError, changes.UnknownBase) as e:
             print(f"tests/run: {e}", file=sys.stderr)
             return 1
-        except Interrupted as e:
-            return 128 + e.number
 
 
-sys.exit(main(sys.argv[1:]))
+try:
+    exit_status = main(sys.argv[1:])
+    handle_stop_signals(lambda _: None)     # nothing is left to interrupt
+except Interrupted as interruption:
+    exit_status = 128 + interruption.number
+sys.exit(exit_status)

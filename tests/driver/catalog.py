@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import dataclasses
 import fnmatch
+import functools
 import glob
 import os
 import pathlib
@@ -139,12 +140,17 @@ def _simulations(first_new_seed: int, new_seeds: int) -> Iterator[Test]:
             yield Test(suite, run.name, run.subject, tuple(f"{folder}/" for folder in run.folders), run.command(SUITES[suite][1]))
 
 
+@functools.cache
+def _programs_of_system_tests() -> list[str]:
+    return [name for folder in PROGRAM_FOLDERS for depth in ("*", "*/*") for name in glob.glob(f"tests/system/{folder}/{depth}")]
+
+
 def _files_of_system_test(path: str) -> tuple[str, ...]:
     """The test's file, the files beside it that are not tests, the checkers that it imports, and the programs that it names."""
     text = pathlib.Path(path).read_text(encoding="utf-8")
     folders = [os.path.dirname(path), *(f"tests/system/{name}" for name in CHECKERS if re.search(rf"(?m)^(from|import) {name}\b", text))]
     shared = [name for folder in folders for name in glob.glob(f"{folder}/*") if not os.path.basename(name).startswith("test_")]
-    programs = [name for folder in PROGRAM_FOLDERS for name in glob.glob(f"tests/system/{folder}/*") if os.path.basename(name) in text]
+    programs = [name for name in _programs_of_system_tests() if name.split("/")[3] in text]       # a file, or its folder
     return (path, *sorted(filter(os.path.isfile, shared + programs)))
 
 
@@ -154,6 +160,8 @@ def _system_tests(patterns: list[str]) -> list[Test]:
         lines = [line for line in (done.stdout + done.stderr).splitlines() if "\t" not in line]
         raise CatalogError("the system tests cannot be listed:\n      " + "\n      ".join(lines[-10:]))
     rows = [line.split("\t") for line in done.stdout.splitlines()]
+    if misplaced := [path for path, _, _ in rows if not re.fullmatch(r"tests/system/\w+/test_\w+\.py", path)]:
+        raise CatalogError(f"{misplaced[0]} has no subject: a system test belongs in tests/system/SUBJECT/")
     files = {path: _files_of_system_test(path) for path in {row[0] for row in rows}}
     tests = [Test("system", name, path.split("/")[2], files[path], alone=how == "alone") for path, how, name in rows]
     return tests + [dataclasses.replace(test, suite=suite) for suite, chosen in REPEATED.items() for test in tests

@@ -28,6 +28,11 @@ def commit() -> str | None:
     return _git("rev-parse", "--verify", "HEAD")
 
 
+def has_history() -> bool:
+    """A source archive has none, even if somebody has made it a repository, and a shallow clone has too little."""
+    return _git("rev-parse", "--is-shallow-repository") == "false" and _git("rev-parse", "--verify", "HEAD^") is not None
+
+
 def seed_of(name: str | None) -> int:
     digest = hashlib.sha256((name or "").encode()).digest()
     return NEW_SEEDS_FROM + int.from_bytes(digest[:8], "big") % (NEW_SEEDS_BELOW - NEW_SEEDS_FROM)

@@ -32,6 +32,34 @@ def _measured(results_path: str) -> dict[Key, float]:
         raise RecordError(f"the measurements in {results_path} cannot be read; run the tests again ({e})") from e
 
 
+def _group_of(key: Key) -> Key:
+    return key[0], key[1].partition(":")[0]
+
+
+def _tier_of_new(key: Key, rows: dict[Key, Row], added: list[Key], gone: list[Key]) -> int:
+    """If a group has lost one test and gained one, that test was renamed, and keeps its tier."""
+    def of_its_group(keys: list[Key]) -> list[Key]:
+        return [other for other in keys if _group_of(other) == _group_of(key)]
+
+    if key[0] == record.SETUP:
+        return 0
+    return rows[of_its_group(gone)[0]].tier if len(of_its_group(gone)) == len(of_its_group(added)) == 1 else first_tier_of(key[0])
+
+
+def _move_base(tiers: Tiers) -> None:
+    if not (base := changes.later_base()):
+        return
+    try:
+        dropped = [test for test in tiers.changed() - tiers.changed(own_work=True) if tiers.tier_of(test) == 3]
+    except changes.UnknownBase:
+        dropped = []
+    changes.write_base(base)
+    print(f"{changes.BASE_PATH}: moved to {base}, where the current work began")
+    if dropped:
+        print(f"CI no longer runs {len(dropped)} tests of the last tier that changed before that commit. If CI has not passed on it yet, "
+              f"undo this with `git checkout {changes.BASE_PATH}`.")
+
+
 def update(tiers: Tiers, results_path: str, replace: bool) -> int:
     """Adds the new tests, corrects outdated costs and removes the tests that are gone. No test changes its tier. Returns the status.
 
@@ -52,17 +80,18 @@ def update(tiers: Tiers, results_path: str, replace: bool) -> int:
         wanted = {key: seconds for key, seconds in record.converted(rows, measured).items() if key not in rows}
         wanted |= record.outdated(rows, measured)
     added = [key for key in wanted if key not in rows]
-    gone = [key for key in rows if key not in exist and key[0] != record.SETUP]
+    unmeasured = {_group_of(key) for key in exist - set(rows) - set(added)}     # such a test may be a renamed one, and needs the old tier
+    gone = [key for key in rows if key not in exist and key[0] != record.SETUP and _group_of(key) not in unmeasured]
+    for key in added:
+        rows[key] = Row(_tier_of_new(key, rows, added, gone), 0)
+        print(f"added to tier {rows[key].tier or '-'}: {key[0]} {key[1]}")
     for key, seconds in wanted.items():
-        tier = rows[key].tier if key in rows else 0 if key[0] == record.SETUP else first_tier_of(key[0])
-        rows[key] = Row(tier, round(seconds, 2))
+        rows[key].seconds = round(seconds, 2)
     for key in gone:
-        del rows[key]
+        print(f"removed from tier {rows.pop(key).tier}: {key[0]} {key[1]}")
     record.write(rows)
     print(f"{record.PATH}: {len(added)} rows added, {len(wanted) - len(added)} updated, {len(gone)} removed")
-    if base := changes.later_base():
-        changes.write_base(base)
-        print(f"{changes.BASE_PATH}: moved to {base}, where the current work began")
+    _move_base(tiers)
     results = Results(None)
     tiers.check(results)
     return 1 if results.failed else 0

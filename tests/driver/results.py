@@ -189,16 +189,20 @@ class Results:
         elif job.passed:
             self.costs[job.keys[0]] = self.costs.get(job.keys[0], 0) + job.cpu_seconds
 
-    def save(self, path: str) -> None:
+    def save(self, path: str, contents: str) -> None:
+        """contents: says which tests have run, for continue_from()."""
         with open(path, "w") as f:
-            json.dump({"elapsed": round(time.monotonic() - self.began, 2), **{name: getattr(self, name) for name in SAVED},
+            json.dump({"contents": contents, "elapsed": round(time.monotonic() - self.began, 2),
+                       **{name: getattr(self, name) for name in SAVED},
                        "costs": [[*key, round(seconds, 2)] for key, seconds in self.costs.items()]}, f, indent=1)
 
-    def continue_from(self, path: str) -> None:
+    def continue_from(self, path: str, contents: str) -> None:
         """Starts from the counts, the failures and the clock of the run that saved this file."""
         try:
             with open(path) as f:
                 saved = json.load(f)
+            if saved["contents"] != contents:
+                raise ValueError(f"they are of {saved['contents']!r}, not of {contents!r}")
             vars(self).update({name: saved[name] for name in SAVED})
             self.costs = {(suite, name): seconds for suite, name, seconds in saved["costs"]}
             self.began -= saved["elapsed"]

@@ -91,8 +91,11 @@ class Tiers:
         results.count_check("tiers: .ci/run has the linters, all fuzzers, new seeds, and tests of every suite", self._check_second())
         try:
             seconds = self.changed_seconds()
-        except changes.UnknownBase as e:        # the first tier must also pass in a source archive
-            results.count_skip("tiers", f"the cost of the changed tests: {e}")
+        except changes.UnknownBase as e:
+            if changes.has_history():
+                results.fail(f"tiers: {e}")
+            else:       # the first tier must also pass in a source archive
+                results.count_skip("tiers", f"the cost of the changed tests: {e}")
             return
         results.count_check(f"tiers: the changed tests of the last tier add {seconds:.0f} of at most {CHANGED_SECONDS_MAX} CPU seconds to "
                             ".ci/run", self._check_changed(seconds))

@@ -15,21 +15,22 @@ PROGRAMS = {
     "build/release/unit/test_one": CHECKS, "build/asan/unit/test_one": CHECKS, "build/tsan/unit/test_one": CHECKS,
 }
 # The stand-in for tests/system/run lists its tests like the real one. For each test that it is given, it reports the CPU time $COST.
-SYSTEM_RUNNER = """\
-[ "$1" = --catalog ] && exec grep -F -- "$2" tests/system/catalog
-{ echo heading; sed "s/^/${COST:-1}\\t0\\t0\\t0.25\\tpassed\\t/" "$2"; } >"$4"
-sed "s|^|$(basename "$(dirname "$CAIRN_SERVER")")$CAIRN_IO_ENGINE |" "$2" >>calls"""
-SYSTEM_TESTS = """\
-tests/system/sync/test_one.py\ttogether\tone: short
-tests/system/sync/test_one.py\talone\tone: timed
-tests/system/clients/test_two.py\ttogether\ttwo: protocol mixtures
-tests/system/region/test_three.py\ttogether\tthree: large
-tests/system/sync/test_four.py\ttogether\tfour: large
-"""
-SIMULATIONS = """
-MODES, MEASURING_MODES, MODELS = [Mode("regions", "--regions", 8)], [], [Mode("model", "", 8, program=RECOVERY_MODEL)]
-RUNS, SANITIZED = [Run("short", "--seeds 1..2"), Run("long", "--regions --seeds 3..9")], [Run("clean", "--seed 1")]
-"""
+SYSTEM_RUNNER = "\n".join([
+    '[ "$1" = --catalog ] && exec grep -F -- "$2" tests/system/catalog',
+    r'{ echo heading; sed "s/^/${COST:-1}\t0\t0\t0.25\tpassed\t/" "$2"; } >"$4"',
+    'sed "s|^|$(basename "$(dirname "$CAIRN_SERVER")")$CAIRN_IO_ENGINE |" "$2" >>calls',
+])
+SYSTEM_TESTS = (
+    "tests/system/sync/test_one.py\ttogether\tone: short\n"
+    "tests/system/sync/test_one.py\talone\tone: timed\n"
+    "tests/system/clients/test_two.py\ttogether\ttwo: protocol mixtures\n"
+    "tests/system/region/test_three.py\ttogether\tthree: large\n"
+    "tests/system/sync/test_four.py\ttogether\tfour: large\n"
+)
+SIMULATIONS = (
+    'MODES, MEASURING_MODES, MODELS = [Mode("regions", "--regions", 8)], [], [Mode("model", "", 8, program=RECOVERY_MODEL)]\n'
+    'RUNS, SANITIZED = [Run("short", "--seeds 1..2"), Run("long", "--regions --seeds 3..9")], [Run("clean", "--seed 1")]\n'
+)
 # {tier: {suite: names}}. Each costs one second.
 ROWS = {
     "1": {"layers": ["layers"], "unit": ["test_one"], "sim": ["short"], "seeds": ["regions over new seeds", "model over new seeds"],
@@ -111,7 +112,8 @@ class Checkout:
         """In a session of its own, where its idle jobs do not have to yield to the other system tests."""
         self.path("calls").unlink(missing_ok=True)
         return subprocess.Popen([self.path(self.command), *words], env={"PATH": os.environ["PATH"], **environment},
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
+                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                start_new_session=True)
 
     def run(self, *words: str, **environment: str) -> tuple[int, str]:
         """The exit status and the last line. The whole output stays in self.output."""

@@ -12,6 +12,7 @@ import concurrent.futures
 import fnmatch
 import glob
 import importlib.util
+import inspect
 import os
 import re
 import signal
@@ -47,8 +48,13 @@ class Test:
 
 
 def test(name, seconds=120, alone=False):
+    if not isinstance(name, str) or not name:
+        raise TypeError('a test needs a name, as in @test("a restart keeps every key")')
+
     def register(function):
-        _tests.append(Test(name, function.__module__.replace("test_", ""), function, seconds, alone))
+        if inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function):
+            raise TypeError(f"{name}: calling a generator or a coroutine would not run its body")
+        _tests.append(Test(name, function.__module__.removeprefix("test_"), function, seconds, alone))
         return function
     return register
 

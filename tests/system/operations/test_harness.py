@@ -81,10 +81,11 @@ def _() -> None:
             true(False, f"{line} was accepted")
 
 
-@test("a test file is refused if it exits when it is loaded, or if a name cannot identify its test")
+@test("a test file is refused if it exits when it is loaded, or has a test without a usable name or body")
 def _() -> None:
     for code, reason in [("raise SystemExit(0)", "calls exit()"), ("test('a ')(lambda: 0)", "single spaces"),
-                         ("test('a')(lambda: 0); test('a')(lambda: 0)", "a name of its own")]:
+                         ("test('a')(lambda: 0); test('a')(lambda: 0)", "a name of its own"),
+                         ("test(lambda: 0)", "a test needs a name"), ("test('a')(lambda: (yield))", "would not run its body")]:
         path = pathlib.Path(temporary_folder(), "test_faulty.py")
         path.write_text(f"from harness.runner import test\n{code}\n")
         program = f"from harness import runner; runner.load({str(path.parent)!r})"

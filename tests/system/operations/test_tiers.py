@@ -152,12 +152,16 @@ def _() -> None:
             true(c.run("tiers")[0] == bool(reason) and reason in c.output, f"{new!r}: {c.output}")
 
 
-@test("a run fails if a unit test is in no build, or if no system test is listed")
+@test("a run fails if a test would be left out unnoticed")
 def _() -> None:
     with Checkout() as c:
         c.append("tests/unit/base/test_forgotten.c", "")
         true("test_forgotten.c would never run" in refusal_of(c, "long"), c.output)
         c.path("tests/unit/base/test_forgotten.c").unlink()
+        equal([c.run("long", CAIRN_FAULTS="9")[0], c.run("standard", "unit")[0]], [2, 0], c.output)
+        true("they are of 'standard unit at " in refusal_of(c, "extended", "--continue"), c.output)
+        c.append("tests/system/catalog", "tests/system/./test_top.py\ttogether\ttop: no folder\n")
+        true("test_top.py has no subject" in refusal_of(c, "all"), c.output)
         c.replace("tests/system/run", "exec grep", "exit 0; grep")
         true("the system tests cannot be listed" in refusal_of(c, "record"), c.output)
 
@@ -184,14 +188,16 @@ def _() -> None:
             c.append("tests/system/catalog", f"tests/system/sync/test_four.py\ttogether\tfour: number {number}\n")
             c.append(COSTS, f"3\t{30 if number == 5 else 20 if number else 2}\tsystem\tfour: number {number}\n")
         c.replace("tests/system/catalog", "four: large", "four: new")
+        c.append("tests/system/catalog", "tests/system/sync/test_one.py\ttogether\tone: added\n")
         c.append("tests/system/sync/test_four.py", "# changed\n")
         before = rows_of(c)
+        true("no row: system four: new" in refusal_of(c, "record") and "system four: large" in rows_of(c), c.output)
         equal(c.run("changed", COST="10")[0], 0, c.output)
         true("20.0 s instead of 2.0: system four: number 0\n" in c.output, c.output)
         equal([c.run("tiers")[0], c.run("record")[0]], [1, 0], c.output)
         del before["system four: large"]
         wanted = {name: f"{row.split()[0]} {float(row.split()[1]):.2f}" for name, row in before.items()}
-        equal(rows_of(c), wanted | {"system four: new": "2 20.00", "system four: number 0": "3 20.00"})
+        equal(rows_of(c), wanted | {"system four: new": "3 20.00", "system four: number 0": "3 20.00", "system one: added": "2 20.00"})
         equal([c.run("sync", COST="0.3")[0], c.run("record", "--replace")[0]], [0, 0], c.output)
         equal([rows_of(c)[f"system one: {name}"] for name in ("short", "timed")], ["1 0.30", "1 0.50"], "a timed test occupies both cores")
         equal(rows_of(c)["setup build release, programs"], "- 1.00", "a build that had nothing to do")
@@ -208,9 +214,10 @@ def _() -> None:
         c.git("branch", "pushed")
         c.git("branch", "--set-upstream-to", "pushed")
         equal((c.run("record")[0], c.lines("tests/base-commit.txt")), (0, ["# The base", published]), c.output)
+        true("CI no longer runs 1 tests of the last tier" in c.output, c.output)
         equal(names_of(c, "ci"), [])
         c.replace("tests/base-commit.txt", published, latest)
         equal((c.run("record")[0], c.lines("tests/base-commit.txt")[1]), (0, latest), c.output)
         c.git("commit", "--amend", "--allow-empty", "-m", "Another change")
-        true("is not in the history of this branch" in refusal_of(c, "tiers", CI="true"), c.output)
+        true("is not in the history of this branch" in refusal_of(c, "tiers"), c.output)
         equal((c.run("record")[0], c.lines("tests/base-commit.txt")[1]), (0, published), c.output)
