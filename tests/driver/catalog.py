@@ -17,7 +17,10 @@ from typing import Iterator
 import simulations
 
 PROGRAMS_LIST = "build/release/test-programs.tsv"       # written by cmake/room.cmake
-DEEP_ANALYZER = "static analyzer at full depth"
+IN_FULL = " at full depth"      # ends the name of a check of which CI has a shorter form
+# A slow fuzzer is two tests, so that CI can have a short run of it.
+FUZZ_RUNS, SHORT_FUZZ_RUNS = 5000, 500
+SLOW_FUZZERS = ("fuzz_activation", "fuzz_bus", "fuzz_config", "fuzz_inherit")
 CHECKERS = ("agreement", "history")                     # folders of tests/system that tests import
 PROGRAM_FOLDERS = ("lua", "node", "python", "ruby")     # folders of tests/system with programs that tests run
 
@@ -108,7 +111,7 @@ def _code_checks() -> list[Test]:
         Test("layers", "headers", "code", ("tests/headers",), ("tests/headers",), counts="header compilations"),
         Test("lint", "linters", "code", ("tests/lint",), ("tests/lint", "--no-analyzer"), counts="linted files"),
         Test("lint", "static analyzer", "code", ("tests/lint",), ("tests/lint", "--analyzer", "--shallow"), counts="analyzed files"),
-        Test("lint", DEEP_ANALYZER, "code", (".clang-tidy", "tests/lint.h"), ("tests/lint", "--analyzer"),
+        Test("lint", "static analyzer" + IN_FULL, "code", (".clang-tidy", "tests/lint.h"), ("tests/lint", "--analyzer"),
              counts="files analyzed at full depth"),
     ]
 
@@ -126,7 +129,11 @@ def _programs() -> Iterator[Test]:
         subject = next(subject for subject, patterns in SOURCE_SUBJECTS.items() if matches(sources[0], patterns))
         if kind == "fuzz":
             files = (*sources, f"tests/fuzz/seeds/{name.removeprefix('fuzz_')}/")
-            yield Test("fuzz", name, subject, files, (f"build/fuzz/fuzz/{name}",))
+            whole = Test("fuzz", name, subject, files, (f"build/fuzz/fuzz/{name}", f"-runs={FUZZ_RUNS}"))
+            if name in SLOW_FUZZERS:
+                yield dataclasses.replace(whole, command=(whole.command[0], f"-runs={SHORT_FUZZ_RUNS}"))
+                whole = dataclasses.replace(whole, name=name + IN_FULL)
+            yield whole
             continue
         own = tuple(source for source in sources if source.startswith("tests/"))
         for suite in ("unit", "unit-asan", "unit-tsan"):

@@ -36,7 +36,6 @@ SYSTEM_ENVIRONMENTS = {
 }
 SIMULATION_ENVIRONMENT = {"MALLOC_CONF": "thp:always"}      # page faults are a fifth of the simulator's time otherwise
 SIMULATION_SUMMARY = r"^(?:\d+ histories|found the planted|failover in node).*"
-FUZZ_RUNS = 5000
 
 # In this order, the builds with sanitizers have the most time before they are needed.
 TIMED_SUITES = ("system", "system-epoll", "system-io_uring", "unit", "system-asan", "unit-asan", "system-tsan", "unit-tsan")
@@ -217,17 +216,18 @@ class Plan:
         if test.kind in ("layers", "lint"):
             return dataclasses.replace(job, form="totals", counts=test.counts)
         if test.kind == "fuzz":
-            return dataclasses.replace(job, command=[*test.command, *self._fuzzer_arguments(test.name)], summary=r"^Done \d+ runs")
+            return dataclasses.replace(job, command=self._fuzzer_command(test), summary=r"^Done \d+ runs")
         name = test.name + (f" {test.command[-1]}" if test.kind == "seeds" else "")
         return dataclasses.replace(job, name=name, environment=SIMULATION_ENVIRONMENT, summary=SIMULATION_SUMMARY)
 
-    def _fuzzer_arguments(self, name: str) -> list[str]:
-        settings = self.settings
+    def _fuzzer_command(self, test: Test) -> list[str]:
+        settings, (program, runs) = self.settings, test.command
+        name = os.path.basename(program)
         if settings.fuzz_seconds:
             effort = [f"-max_total_time={settings.fuzz_seconds}", f"-seed={settings.seed or 0}"]        # 0: libFuzzer chooses
         else:
-            effort = [f"-runs={FUZZ_RUNS}", f"-seed={settings.seed or 1}"]
+            effort = [runs, f"-seed={settings.seed or 1}"]
         # libFuzzer writes what it finds into the first folder, and fails if the second one is missing.
-        os.mkdir(corpus := os.path.join(settings.scratch, name))
-        return [*effort, "-rss_limit_mb=4096", "-max_len=65536", f"-artifact_prefix={LOGS}/{name}-", corpus,
+        os.mkdir(corpus := os.path.join(settings.scratch, test.name))
+        return [program, *effort, "-rss_limit_mb=4096", "-max_len=65536", f"-artifact_prefix={LOGS}/{name}-", corpus,
                 f"tests/fuzz/seeds/{name.removeprefix('fuzz_')}"]

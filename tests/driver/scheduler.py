@@ -20,7 +20,7 @@ import subprocess
 import time
 from typing import Callable, Protocol
 
-POLL_SECONDS = 0.02
+POLL_SECONDS = 0.05
 GRACE_SECONDS = 10.0            # between SIGTERM and SIGKILL
 KILL_SECONDS = 30.0             # how long to wait for killed processes: an idle one needs the processor even to die
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36

@@ -127,7 +127,8 @@ class Tiers:
 
     def _check_second(self) -> str:
         wrong = [f"must be in tier 1 or 2: {test.suite} {test.name}" for test in self.tests
-                 if self.tier_of(test) > 2 and test.kind in ("layers", "lint", "fuzz", "seeds") and test.name != catalog.DEEP_ANALYZER]
+                 if self.tier_of(test) > 2 and test.kind in ("layers", "lint", "fuzz", "seeds") and
+                 not test.name.endswith(catalog.IN_FULL)]
         missing = {test.suite for test in self.tests} - {test.suite for test in self.up_to(2)}
         return _listed(wrong + [f"the suite {suite} has no test in tier 1 or 2" for suite in sorted(missing)])
 
