@@ -227,7 +227,15 @@ static bool has_enough_shards(struct draft *d, size_t shards)
     return true;
 }
 
-/* Joining nodes that are too few for a shard become additional replicas, except for the spares. */
+/* An empty master cannot be removed while it has a replica, so that replica needs another master. */
+static bool is_stranded(const struct draft_node *n, const struct draft_node *master)
+{
+    if (master == NULL || !master->departs || n->departs || n->shard != NULL || n->target != NULL)
+        return false;
+    return n->healthy && n->is->is_member && !n->is->is_standby && !n->is->has_keys;
+}
+
+/* Stranded replicas, and joining nodes that are too few for a shard, become additional replicas, except for the spares. */
 static void place_leftovers(struct draft *d)
 {
     unsigned spares = 0;
@@ -235,6 +243,8 @@ static void place_leftovers(struct draft *d)
     EACH_NODE (n, d) {
         const struct draft_node *master = n->is->master != INVENTORY_NONE ? d->by_index[n->is->master] : NULL;
 
+        if (is_stranded(n, master))
+            matching_place(n, smallest_shard(d, n));
         if (!is_unused(n) || !n->wish->joins)
             continue;
         if (master != NULL && master->target != NULL)
