@@ -21,6 +21,7 @@
 #include "cluster/failover/resign.h"
 #include "cluster/failover/state.h"
 #include "cluster/failover/stepdown.h"
+#include "cluster/group/contact.h"
 #include "cluster/group/group_step.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
@@ -85,6 +86,9 @@ static void apply_config(struct cluster *c, const struct cluster_config *config)
     uint16_t tls_port = announced(config->announce_tls_port, config->tls_port);
     uint16_t base = config->tls_cluster ? tls_port : port, second = config->tls_cluster ? port : tls_port;
 
+    if (cluster_is_group(c) && config->tls_cluster != c->config.tls_cluster)
+        contact_swap_ports(c);
+    c->replicate_due |= c->replication && config->tls_replication != c->config.tls_replication;
     c->config = *config;
     if (c->config.node_timeout_ms < 1)
         c->config.node_timeout_ms = 1;

@@ -223,14 +223,34 @@ static enum err fsync_policy(void *context, struct config *c)
     return cluster(context, c);
 }
 
-/* The bus has its port and its links; the others reach it as they did. */
+/* The bus keeps its port, and it must go on accepting the peers that have not changed yet. */
 static enum err tls_cluster(void *context, struct config *c)
 {
-    const struct node *n = context;
+    if (!node_has_bus(context) || !config_differs(c, "tls-cluster"))
+        return OK;
+    if (!config_bool(c, "tls-cluster-optional") || config_int(c, "cluster-port") == 0 || config_int(c, "port") == 0)
+        return err_set(ERR_INVALID, "without a restart, this change needs port, tls-port, cluster-port and tls-cluster-optional. "
+                                    "Use cairn-cluster tls");
+    return OK;
+}
 
-    if (node_has_bus(n) && n->tls_cluster != config_bool(c, "tls-cluster"))
-        return err_set(ERR_INVALID, "a %s must be restarted to change this directive",
-                       n->cluster ? "cluster node" : "node of a replica group");
+/* A bus that was opened without TLS has no certificates yet. */
+static enum err tls_optional(void *context, struct config *c)
+{
+    struct tls_context *loaded;
+
+    if (cluster_of(context) == NULL || !config_bool(c, "tls-cluster-optional"))
+        return OK;
+    TRY(tls_settings_load(node_tls(context), &loaded));
+    cluster_service_set_tls(cluster_of(context), loaded);
+    return OK;
+}
+
+static enum err bus_policy(void *context, struct config *c)
+{
+    (void)c;
+    if (cluster_of(context) != NULL)
+        cluster_service_update_bus_policy(cluster_of(context));
     return OK;
 }
 
@@ -239,7 +259,7 @@ static enum err tls(void *context, struct config *c)
 {
     struct cluster_service *s = cluster_of(context);
     bool has_port = node_tls_port(context) != 0, connects = config_bool(c, "tls-replication") || config_bool(c, "tls-cluster");
-    bool of_bus = s != NULL && config_bool(c, "tls-cluster");
+    bool of_bus = s != NULL && (config_bool(c, "tls-cluster") || config_bool(c, "tls-cluster-optional"));
     struct tls_context *loaded = NULL, *for_bus = NULL;
     enum err e;
 
@@ -319,6 +339,12 @@ void settings_watch(struct node *n, struct config *c)
         {"lfu-decay-time", CONFIG_APPLY, data},
         {"stream-node-max-entries", CONFIG_APPLY, streams},
         {"tls-cluster", CONFIG_CHECK, tls_cluster},
+        {"tls-cluster", CONFIG_APPLY, cluster},
+        {"tls-cluster", CONFIG_APPLY, bus_policy},
+        {"tls-cluster-optional", CONFIG_TRY, tls_optional},
+        {"tls-cluster-optional", CONFIG_APPLY, bus_policy},
+        {"cluster-secret", CONFIG_APPLY, bus_policy},
+        {"cluster-secret-accept", CONFIG_APPLY, bus_policy},
         {"tls-replication", CONFIG_APPLY, cluster},
         {"tls-cert-file", CONFIG_TRY, tls},
         {"tls-key-file", CONFIG_TRY, tls},

@@ -286,7 +286,6 @@ enum err node_prepare(const struct options *o, struct node **out)
     n->databases = o->databases;
     n->cluster = o->cluster;
     n->group_board = o->group_name != NULL ? group_board_new(o->group_name) : NULL;
-    n->tls_cluster = config_bool(n->config, "tls-cluster");
     n->port = o->port;
     n->tls_port = o->tls_port;
     n->started_ms = clock_steady_ms();

@@ -218,6 +218,16 @@ static void on_answer(struct cluster *c, struct contact *k, struct slice bytes)
     c->group->review_due = true;
 }
 
+void contact_swap_ports(struct cluster *c)
+{
+    for (struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count; k++) {
+        const uint16_t port = k->port;
+
+        k->port = k->second_port;
+        k->second_port = port;
+    }
+}
+
 bool contact_on_event(struct cluster *c, const struct cluster_event *event)
 {
     for (unsigned i = 0; i < c->group->contact_count && event->link != CLUSTER_LINK_NONE; i++) {

@@ -39,6 +39,9 @@ bool contact_is_standby(const struct cluster *c, const struct contact *k);
 bool contact_has_wrong_region(const struct cluster *c, const struct contact *k);
 bool contact_is_listed_by(const struct hello *h, const struct node *n);
 
+/* Call this when tls-cluster changes, because the contacts keep their ports in the order of the bus header. */
+void contact_swap_ports(struct cluster *c);
+
 /* Fills in `listed` and `address` of this node's hello. */
 void contact_describe(const struct cluster *c, struct hello *h);
 

@@ -60,7 +60,7 @@ static void explain(const struct cluster *c, struct obstacle o, struct buf *out)
     case OBSTACLE_SILENT:
         buf_append_str(out, "Founding a group needs every node of group-nodes.");
         name_silent(c, out);
-        buf_append_str(out, " If such a node is running, check its bind, its firewall, and that tls-cluster is the same on all nodes.");
+        buf_append_str(out, " If such a node is running, check its bind, its firewall, its tls-cluster and its cluster-secret.");
         break;
     case OBSTACLE_NOT_A_GROUP:
         buf_append_format(out, "%s is in group-nodes, but it has cluster-enabled instead of group-name.", at);

@@ -708,6 +708,26 @@ void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count
     put16(b->data + AT_EXTENSIONS, extension_count);
 }
 
+static void swap16(uint8_t *a, uint8_t *b)
+{
+    const uint16_t first = get16(a);
+
+    put16(a, get16(b));
+    put16(b, first);
+}
+
+void codec_swap_ports(uint8_t *message, size_t size)
+{
+    if (codec_check(slice_of(message, size)) != OK)
+        return;
+    swap16(message + AT_PORT, message + AT_SECOND_PORT);
+    for (size_t i = 0; get16(message + AT_TYPE) <= CODEC_MEET && i < get16(message + AT_COUNT); i++) {
+        uint8_t *entry = message + CODEC_HEADER_SIZE + i * CODEC_GOSSIP_SIZE;
+
+        swap16(entry + 94, entry + 100);
+    }
+}
+
 const char *codec_counter_name(unsigned counter)
 {
     static const char *const names[] = {"ping",     "pong",   "meet",    "fail",   "publish",     "auth-req",

@@ -235,6 +235,9 @@ void codec_write_sync(struct buf *b, const struct codec_sync *s);
 void codec_write_region(struct buf *b, const struct codec_region *r);
 void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count);
 
+/* Exchanges the plain and the TLS port of the sender and of each gossip entry. It leaves a message alone that codec_check refuses. */
+void codec_swap_ports(uint8_t *message, size_t size);
+
 /* "ping", "auth-req": as in CLUSTER INFO. */
 const char *codec_counter_name(unsigned counter);
 

@@ -27,7 +27,7 @@ struct request {
     enum cluster_action_type type;
     link_t link;
     uint16_t port;
-    bool tcp_only;
+    bool tcp_only, tls_first;
     struct buf bytes; /* CONNECT: the address or name, with its terminator */
 };
 
@@ -119,22 +119,27 @@ static void connect_resolved(struct bus *b)
         }
 }
 
-static void connect_to(struct bus *b, const struct request *r)
+void bus_link_connect(struct link *l, const char *host, uint16_t port)
 {
-    struct link *l = bus_link_new(b, r->link);
-    const char *host = (const char *)r->bytes.data;
     struct sockaddr_storage address;
 
     l->connect.data = l;
-    l->port = r->port;
-    l->tcp_only = r->tcp_only;
+    l->port = port;
     snprintf(l->peer, sizeof l->peer, "%s", host);
-    if (address_of(host, r->port, &address) == 0) {
+    if (address_of(host, port, &address) == 0) {
         connect_at(l, &address);
         return;
     }
     l->name = xstrdup(host);
     connect_by_name(l);
+}
+
+static void connect_to(struct bus *b, const struct request *r)
+{
+    struct link *l = bus_link_new(b, r->link);
+
+    l->tcp_only = r->tcp_only;
+    bus_link_connect(l, (const char *)r->bytes.data, r->port);
 }
 
 static void name_of(const struct sockaddr_storage *address, char out[CLUSTER_IP_SIZE])
@@ -154,7 +159,7 @@ static void on_accept(uv_stream_t *listener, int status)
 
     if (status < 0)
         return;
-    l = bus_link_new(b, CLUSTER_LINK_INBOUND | b->next_inbound++);
+    l = bus_link_new(b, CLUSTER_LINK_INBOUND | b->next_id++);
     if (uv_accept(listener, (uv_stream_t *)&l->tcp) != 0 ||
         uv_tcp_getsockname(&l->tcp, (struct sockaddr *)&address, &size) != 0) {
         bus_link_close(l);
@@ -223,7 +228,7 @@ static void carry_out(struct bus *b)
         else if (l != NULL && r->type == CLUSTER_CLOSE)
             bus_link_close(l);
         else if (l != NULL)
-            bus_link_send(l, buf_slice(&r->bytes));
+            bus_link_send(l, &r->bytes, r->tls_first);
         request_free(r);
     }
 }
@@ -272,7 +277,12 @@ static void on_timer(uv_timer_t *timer)
 {
     struct bus *b = timer->data;
 
-    if (b->tls != NULL)
+    bus_adopt_policy(b);
+    if (b->status.is_renewing) {
+        carry_out(b);
+        bus_links_renew(b);
+    }
+    if (b->any_handshake)
         bus_links_look(b);
     if (b->any_resolving)
         connect_resolved(b);
@@ -294,11 +304,13 @@ enum err bus_open(const struct bus_options *options, struct bus **out)
     enum err e = OK;
 
     b->event = options->event;
+    b->message = options->message;
+    b->policy = b->next_policy = options->policy;
     b->context = options->context;
     b->tls = options->take_tls;
     atomic_init(&b->send_buffer_max, options->send_buffer_max);
     b->last = &b->first;
-    b->next_inbound = 1;
+    b->next_id = 1;
     b->resolver = resolver_new();
     pthread_mutex_init(&b->lock, NULL);
     pthread_mutex_init(&b->publish_lock, NULL);
@@ -367,13 +379,14 @@ void bus_close(struct bus *b)
     free(b);
 }
 
-void bus_obey(struct bus *b, const struct cluster_action *action)
+void bus_obey(struct bus *b, const struct cluster_action *action, bool tls_first)
 {
     struct slice bytes = action->type == CLUSTER_CONNECT ? slice_of(action->text, strlen(action->text) + 1) : action->bytes;
     struct request *r = xmalloc(sizeof *r);
 
-    *r = (struct request){.type = action->type, .link = action->link, .port = action->port, .tcp_only = action->ok};
+    *r = (struct request){.type = action->type, .link = action->link, .port = action->port, .tcp_only = action->ok, .tls_first = tls_first};
     r->bytes.numerous = bytes.size > BUF_SMALL_BYTES; /* a long message is copied for every peer; a ping must not wait for a file */
+    (void)buf_reserve(&r->bytes, bytes.size + BUS_TAG_BYTES);
     buf_append_slice(&r->bytes, bytes);
     pthread_mutex_lock(&b->lock);
     *b->last = r;
@@ -413,6 +426,24 @@ void bus_set_source(struct bus *b, const char *address)
 void bus_set_send_buffer_max(struct bus *b, uint64_t bytes)
 {
     atomic_store(&b->send_buffer_max, bytes);
+}
+
+void bus_set_policy(struct bus *b, const struct bus_policy *policy)
+{
+    pthread_mutex_lock(&b->lock);
+    b->next_policy = *policy;
+    b->status.last_failure[0] = '\0';
+    atomic_store(&b->has_next_policy, true);
+    pthread_mutex_unlock(&b->lock);
+}
+
+void bus_report(struct bus *b, struct bus_policy *policy, struct bus_status *status)
+{
+    pthread_mutex_lock(&b->lock);
+    *policy = b->next_policy;
+    *status = b->status;
+    status->is_renewing |= atomic_load(&b->has_next_policy);
+    pthread_mutex_unlock(&b->lock);
 }
 
 void bus_set_tls(struct bus *b, struct tls_context *take_tls)

@@ -10,19 +10,38 @@
 
 #include "base/err.h"
 #include "cluster/cluster.h"
+#include "server/cluster/bus_auth.h"
 
 struct bus;
 struct tls_context;
 
 typedef void bus_event(void *context, const struct cluster_event *event);
 
+/* The callee may change the bytes. On a link with TLS, a message names the TLS port of each node first, and otherwise the plain port. */
+typedef void bus_message(void *context, link_t link, uint8_t *bytes, size_t size, bool over_tls);
+
+/* How links are protected. */
+struct bus_policy {
+    struct bus_keys keys;
+    bool tls;             /* outbound links use TLS */
+    bool tls_is_optional; /* links are accepted with and without TLS */
+};
+
+struct bus_status {
+    bool is_renewing;  /* not all links follow the latest policy yet */
+    uint64_t failures; /* links that were closed because of TLS or the secret */
+    char last_failure[256];
+};
+
 struct bus_options {
     const char *const *addresses; /* to listen on, numeric; "-" in front: no error if it cannot be had; "*": all */
     size_t address_count;
     uint16_t port;
     uint64_t send_buffer_max; /* bytes queued on a link beyond which it is closed; 0: no limit */
-    struct tls_context *take_tls; /* all links speak TLS; NULL: none does. Taken, also on failure */
+    struct bus_policy policy;
+    struct tls_context *take_tls; /* may be NULL if the policy allows no TLS. Taken, also on failure */
     bus_event *event;
+    bus_message *message;
     void *context;
 };
 
@@ -35,8 +54,8 @@ void bus_start(struct bus *b);
 /* Stops the thread and closes every link; no event comes after it. NULL is fine. */
 void bus_close(struct bus *b);
 
-/* CLUSTER_CONNECT, CLUSTER_CLOSE or CLUSTER_SEND; bytes are copied. Order is kept. */
-void bus_obey(struct bus *b, const struct cluster_action *action);
+/* CLUSTER_CONNECT, CLUSTER_CLOSE or CLUSTER_SEND; bytes are copied. Order is kept. tls_first: the message names TLS ports first. */
+void bus_obey(struct bus *b, const struct cluster_action *action, bool tls_first);
 
 /*
  * A message of this node's clients becomes a PUBLISH event, on the bus thread: no lock of the core is waited for here. False: more than
@@ -50,7 +69,11 @@ void bus_set_send_buffer_max(struct bus *b, uint64_t bytes);
 /* The numeric address that links to come leave from; "": the system chooses. */
 void bus_set_source(struct bus *b, const char *address);
 
-/* Other certificates: for links to come. Only of a bus that speaks TLS. */
+/* New links follow the policy at once, and existing ones are renewed. Call bus_set_tls before the first policy that allows TLS. */
+void bus_set_policy(struct bus *b, const struct bus_policy *policy);
+void bus_report(struct bus *b, struct bus_policy *policy, struct bus_status *status);
+
+/* New links use these certificates. */
 void bus_set_tls(struct bus *b, struct tls_context *take_tls);
 
 /* Bytes that wait to be sent on a link, and bytes allocated for them; zeros for an unknown link. */

@@ -1,12 +1,12 @@
 /*
- * bus_link.c - one link of the bus: a libuv TCP handle, with TLS on it if the bus speaks it.
+ * bus_link.c - one link of the bus: a libuv TCP handle, with TLS and authentication on it as the policy says.
  *
  *   CONNECT -> connecting --connected--> [handshake] --> up --CLOSE, error, overflow--> closing --> freed
  *                   \-- failed: LINK_FAILED, closing --/
  *   accept  -> [handshake] -> up (LINK_ACCEPTED)
  *
  * (1) After CLOSE or a LINK_DOWN / LINK_FAILED event nobody speaks of the link again.
- * (2) With TLS nobody hears of a link, and nothing is read from it, before the handshake is over; it may take HANDSHAKE_MS.
+ * (2) The core hears of a link only after the handshakes of TLS and of the secret, which together may take HANDSHAKE_MS.
  */
 #include "server/cluster/bus_priv.h"
 
@@ -14,13 +14,16 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/spool.h"
+#include "cluster/model/codec.h"
 #include "server/net/tls.h"
 #include "server/net/tls_pipe.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 
-enum { HANDSHAKE_MS = 10000, LOOK_MS = 1000, BACKLOG_STEP_BYTES = 32 << 20 };
+enum { HANDSHAKE_MS = 10000, LOOK_MS = 1000, LOG_PAUSE_MS = 5000, TLS_FIRST_BYTE = 0x16, BACKLOG_STEP_BYTES = 32 << 20 };
 
 /* ---- Links ---- */
 
@@ -44,6 +47,7 @@ struct link *bus_link_new(struct bus *b, link_t id)
 
     l->bus = b;
     l->id = id;
+    b->any_handshake = true;
     l->since_ms = uv_now(&b->loop);
     check(uv_tcp_init(&b->loop, &l->tcp) == 0);
     l->tcp.data = l;
@@ -59,6 +63,8 @@ static void on_closed(uv_handle_t *handle)
     struct link *l = handle->data;
 
     tls_pipe_free(l->tls);
+    bus_auth_free(l->auth);
+    buf_free(&l->handshake);
     buf_free(&l->in);
     spool_queue_fini(&l->out);
     free(l->name);
@@ -80,6 +86,8 @@ void bus_link_close(struct link *l)
         }
     pthread_mutex_unlock(&b->lock);
     uv_close((uv_handle_t *)&l->tcp, on_closed);
+    if (l->draining)
+        bus_link_release_successors(l);
 }
 
 void bus_tell(struct bus *b, struct cluster_event event)
@@ -97,7 +105,7 @@ void bus_link_down(struct link *l, bool overflow)
     if (l->closing)
         return;
     bus_link_close(l);
-    if (!up && (id & CLUSTER_LINK_INBOUND) != 0) /* nobody has heard of it */
+    if (!up && (bus_link_is_inbound(l) || l->draining || l->trial_for != CLUSTER_LINK_NONE)) /* the core does not know it */
         return;
     bus_tell(b, (struct cluster_event){.type = up ? CLUSTER_EVENT_LINK_DOWN : CLUSTER_EVENT_LINK_FAILED, .link = id,
                                    .overflow = overflow});
@@ -165,13 +173,11 @@ static void push(struct link *l, struct slice bytes)
     }
 }
 
-void bus_link_send(struct link *l, struct slice bytes)
+static void transmit(struct link *l, struct slice bytes)
 {
     struct buf out = {0};
     enum err e;
 
-    if (!l->up)
-        return;
     if (l->tls == NULL) {
         push(l, bytes);
         return;
@@ -184,12 +190,25 @@ void bus_link_send(struct link *l, struct slice bytes)
     buf_free(&out);
 }
 
+void bus_link_send(struct link *l, struct buf *message, bool tls_first)
+{
+    if (!l->up || l->tcp_only)
+        return;
+    if (tls_first != (l->tls != NULL))
+        codec_swap_ports(message->data, message->size);
+    bus_auth_sign(l->auth, message);
+    transmit(l, buf_slice(message));
+}
+
 /* ---- Becoming usable ---- */
 
-static void link_usable(struct link *l)
+void bus_link_announce(struct link *l)
 {
-    bool inbound = (l->id & CLUSTER_LINK_INBOUND) != 0;
+    const bool inbound = bus_link_is_inbound(l);
 
+    l->held = bus_link_must_wait(l);
+    if (l->held)
+        return;
     l->up = true;
     bus_tell(l->bus, (struct cluster_event){.type = inbound ? CLUSTER_EVENT_LINK_ACCEPTED : CLUSTER_EVENT_LINK_UP,
                                         .link = l->id,
@@ -197,37 +216,78 @@ static void link_usable(struct link *l)
                                         .peer_ip = inbound ? l->peer : NULL});
 }
 
-static void tls_failed(struct link *l)
+/* A refused peer tries again at every tick, so only some failures are logged. */
+static void note_failure(struct link *l, const char *event, const char *reason)
 {
     struct bus *b = l->bus;
-    uint64_t now = uv_now(&b->loop);
+    const uint64_t now = uv_now(&b->loop);
 
-    if (now - b->told_ms < LOOK_MS && b->told_ms != 0)
+    pthread_mutex_lock(&b->lock);
+    b->status.failures++;
+    snprintf(b->status.last_failure, sizeof b->status.last_failure, "%s %s: %s", bus_link_is_inbound(l) ? "from" : "to", l->peer, reason);
+    pthread_mutex_unlock(&b->lock);
+    if (now - b->logged_ms < LOG_PAUSE_MS && b->logged_ms != 0)
         return;
-    b->told_ms = now;
-    log_event(LOG_WARNING, "bus_tls_failed peer=%s inbound=%d error=\"%s\"", l->peer, (l->id & CLUSTER_LINK_INBOUND) != 0, err_text());
+    b->logged_ms = now;
+    log_event(LOG_WARNING, "%s peer=%s inbound=%d error=\"%s\"", event, l->peer, bus_link_is_inbound(l), reason);
 }
 
-/* Bytes of the peer, through TLS if that is spoken. False: the link is down. */
-static bool take_in(struct link *l, struct slice bytes)
+static bool is_authenticating(const struct link *l)
+{
+    return !l->closing && !l->up && !l->held && !l->draining && !l->detects_tls && (l->tls == NULL || tls_pipe_ready(l->tls));
+}
+
+static void authenticate(struct link *l)
+{
+    const enum err e = bus_auth_handshake(l->auth, &l->bus->policy.keys, &l->in, &l->handshake);
+
+    if (e == ERR_INVALID)
+        note_failure(l, "bus_auth_failed", err_text());
+    transmit(l, buf_slice(&l->handshake));
+    buf_free(&l->handshake);
+    if (e == ERR_AGAIN || l->closing)
+        return;
+    if (e != OK || !bus_link_is_accepted(l)) /* the policy may have changed during the handshake */
+        bus_link_down(l, false);
+    else if (l->trial_for != CLUSTER_LINK_NONE)
+        bus_link_drain(l);
+    else
+        bus_link_announce(l);
+}
+
+static void start_tls(struct link *l)
+{
+    l->tls = tls_pipe_new(l->bus->tls, bus_link_is_inbound(l));
+    check(l->tls != NULL);
+}
+
+static void decrypt(struct link *l, struct slice bytes)
 {
     struct buf out = {0};
-    enum err e;
+    const enum err e = tls_pipe_receive(l->tls, bytes, &l->in, &out);
 
-    if (l->tls == NULL) {
-        buf_append_slice(&l->in, bytes);
-        return true;
-    }
-    e = tls_pipe_receive(l->tls, bytes, &l->in, &out);
     if (e != OK && e != ERR_CLOSED)
-        tls_failed(l);
+        note_failure(l, "bus_tls_failed", err_text());
     push(l, buf_slice(&out)); /* also why it failed */
     buf_free(&out);
     if (e != OK)
         bus_link_down(l, false);
-    else if (!l->closing && !l->up && tls_pipe_ready(l->tls))
-        link_usable(l);
-    return !l->closing;
+}
+
+/* Passes the peer's bytes through both handshakes. What is left in `in` are messages. */
+static void take_in(struct link *l, struct slice bytes)
+{
+    if (l->detects_tls && bytes.size > 0) {
+        l->detects_tls = false;
+        if (bytes.data[0] == TLS_FIRST_BYTE)
+            start_tls(l);
+    }
+    if (l->tls != NULL)
+        decrypt(l, bytes);
+    else
+        buf_append_slice(&l->in, bytes);
+    if (is_authenticating(l))
+        authenticate(l);
 }
 
 /* ---- Reading ---- */
@@ -240,53 +300,63 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
     *out = uv_buf_init((char *)l->bus->read_buffer, BUS_READ_BYTES);
 }
 
+static void deliver(struct link *l)
+{
+    struct bus *b = l->bus;
+    struct slice rest = buf_slice(&l->in), message;
+    enum err e = OK;
+
+    while (!l->closing && (e = bus_auth_read(l->auth, &rest, &message)) == OK)
+        if (l->up && !atomic_load(&b->stopping))
+            b->message(b->context, l->id, l->in.data + (message.data - l->in.data), message.size, l->tls != NULL);
+    if (e == ERR_INVALID)
+        note_failure(l, "bus_auth_failed", err_text());
+    if (e == ERR_AGAIN)
+        buf_consume(&l->in, l->in.size - rest.size);
+    else
+        bus_link_down(l, false);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *bytes)
 {
     struct link *l = stream->data;
-    size_t at = 0;
 
-    if (size < 0) {
+    if (size == UV_EOF && l->draining)
+        bus_link_drained(l);
+    else if (size == UV_EOF && is_authenticating(l) && !bus_link_is_inbound(l))
+        note_failure(l, "bus_auth_failed", "the peer closed the connection during the handshake; it may have no cluster-secret");
+    if (size < 0 || (size > 0 && l->tcp_only)) {
         bus_link_down(l, false);
-        return;
+    } else if (size > 0) {
+        take_in(l, slice_of(bytes->base, (size_t)size));
+        if (l->up || l->held || l->draining)
+            deliver(l);
     }
-    if (!take_in(l, slice_of(bytes->base, (size_t)size)))
-        return;
-    while (!l->closing) {
-        struct slice rest = slice_of(l->in.data + at, l->in.size - at);
-        size_t message = 0;
-        enum err e = cluster_frame(rest, &message);
-
-        if (e == ERR_AGAIN)
-            break;
-        if (e != OK) {
-            bus_link_down(l, false);
-            return;
-        }
-        bus_tell(l->bus, (struct cluster_event){.type = CLUSTER_EVENT_MESSAGE, .link = l->id, .bytes = slice_of(rest.data, message)});
-        at += message;
-    }
-    buf_consume(&l->in, at);
 }
 
-/* Its connection stands. */
 void bus_link_open(struct link *l)
 {
     struct bus *b = l->bus;
-    struct tls_context *next = atomic_exchange(&b->tls_next, NULL);
+    struct tls_context *next;
+    uint8_t nonce[BUS_NONCE_BYTES];
 
-    if (next != NULL) {
+    bus_adopt_policy(b); /* first, because a policy is set after the certificates that it needs */
+    if ((next = atomic_exchange(&b->tls_next, NULL)) != NULL) {
         tls_context_free(b->tls);
         b->tls = next;
     }
     uv_tcp_nodelay(&l->tcp, 1);
     uv_read_start((uv_stream_t *)&l->tcp, on_alloc, on_read);
-    if (b->tls == NULL || l->tcp_only) {
-        link_usable(l);
+    if (l->tcp_only) {
+        bus_link_announce(l);
         return;
     }
-    l->tls = tls_pipe_new(b->tls, (l->id & CLUSTER_LINK_INBOUND) != 0);
-    check(l->tls != NULL);
-    (void)take_in(l, slice_of(NULL, 0)); /* who connects speaks first */
+    check(getrandom(nonce, sizeof nonce, 0) == sizeof nonce);
+    l->auth = bus_link_is_inbound(l) ? bus_auth_accept(&b->policy.keys, nonce) : bus_auth_connect(&b->policy.keys, nonce, &l->handshake);
+    l->detects_tls = bus_link_is_inbound(l) && b->policy.tls_is_optional;
+    if (b->policy.tls && !l->detects_tls)
+        start_tls(l);
+    take_in(l, slice_of(NULL, 0)); /* the connecting side sends first */
 }
 
 /* ---- Handshakes ---- */
@@ -298,10 +368,12 @@ void bus_links_look(struct bus *b)
     if (now - b->looked_ms < LOOK_MS)
         return;
     b->looked_ms = now;
+    b->any_handshake = false;
     for (size_t i = 0; i < BUS_LINK_BUCKETS; i++)
         for (struct link *l = b->buckets[i], *next; l != NULL; l = next) {
             next = l->next;
-            if (l->tls != NULL && !l->up && now - l->since_ms > HANDSHAKE_MS)
+            b->any_handshake |= !l->up;
+            if ((l->auth != NULL || l->trial_for != CLUSTER_LINK_NONE) && !l->up && now - l->since_ms > HANDSHAKE_MS)
                 bus_link_down(l, false);
         }
 }

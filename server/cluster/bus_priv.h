@@ -18,6 +18,8 @@ struct tls_pipe;
 
 enum { BUS_READ_BYTES = 64 << 10, BUS_LISTENERS_MAX = 16, BUS_LINK_BUCKETS = 1024 };
 
+#define BUS_LINK_TRIAL (CLUSTER_LINK_INBOUND >> 1) /* in the ID of a link that the core has not asked for */
+
 struct link {
     uv_tcp_t tcp;
     uv_connect_t connect;
@@ -30,6 +32,9 @@ struct link {
     uint16_t port;
     bool resolving;              /* it waits for the name's address */
     struct tls_pipe *tls;        /* NULL: plain */
+    bool detects_tls;            /* inbound: the first byte will show whether the peer uses TLS */
+    struct bus_auth *auth;       /* NULL until TCP is connected */
+    struct buf handshake;        /* bytes of `auth` that wait for the end of the TLS handshake */
     uint64_t since_ms;           /* of the loop's clock */
     char local[CLUSTER_IP_SIZE], peer[CLUSTER_IP_SIZE];
     struct buf in;
@@ -37,11 +42,18 @@ struct link {
     uv_write_t write;
     size_t writing;              /* bytes at the front of `out` that libuv has */
     atomic_uint_fast64_t queued; /* out.bytes, for other threads */
+
+    /* See bus_renew.c */
+    link_t trial_for;       /* of a trial: the link that is to be replaced */
+    uint64_t next_trial_ms;
+    uint64_t proven_policy; /* the number of the policy with which a trial has succeeded */
+    bool draining, held;
 };
 
 struct bus {
     /* Set once */
     bus_event *event;
+    bus_message *message;
     void *context;
     uv_tcp_t listeners[BUS_LISTENERS_MAX];
     size_t listener_count;
@@ -50,12 +62,15 @@ struct bus {
     uv_loop_t loop;
     uv_timer_t timer;
     uv_prepare_t before_sleep;
-    link_t next_inbound;
+    link_t next_id; /* of inbound links and trials */
+    struct bus_policy policy;
+    uint64_t policy_number;
     struct resolver *resolver;
     bool any_resolving;
     uint8_t read_buffer[BUS_READ_BYTES];
     struct tls_context *tls;     /* NULL: plain */
-    uint64_t looked_ms, told_ms; /* for old handshakes; of failures, in the log */
+    bool any_handshake;
+    uint64_t looked_ms, logged_ms; /* for old handshakes; of the last failure in the log */
 
     _Atomic(struct tls_context *) tls_next; /* replaces tls */
     atomic_uint_fast64_t send_buffer_max;
@@ -72,6 +87,9 @@ struct bus {
     pthread_mutex_t lock;
     struct request *first, **last;        /* Under lock */
     char source[CLUSTER_IP_SIZE];         /* Under lock: bind-source-addr */
+    struct bus_policy next_policy;        /* Under lock: the latest that was set */
+    atomic_bool has_next_policy;          /* changed under lock */
+    struct bus_status status;             /* Under lock; only the bus thread changes is_renewing */
     struct link *buckets[BUS_LINK_BUCKETS];   /* changed by the bus thread under lock */
 };
 
@@ -79,9 +97,17 @@ struct bus {
 struct link *bus_link_new(struct bus *b, link_t id);
 struct link *bus_link_find(struct bus *b, link_t id); /* NULL: unknown */
 
-/* Its connection stands: reads from it, and tells of it when it can be used, which with TLS is later. */
+static inline bool bus_link_is_inbound(const struct link *l)
+{
+    return (l->id & CLUSTER_LINK_INBOUND) != 0;
+}
+
+void bus_link_connect(struct link *l, const char *host, uint16_t port);
+
+/* TCP is connected. This starts the handshakes, after which the link is announced to the core. */
 void bus_link_open(struct link *l);
-void bus_link_send(struct link *l, struct slice bytes);
+void bus_link_announce(struct link *l);
+void bus_link_send(struct link *l, struct buf *message, bool tls_first); /* changes the message */
 void bus_link_close(struct link *l);                /* says nothing; more than once is fine */
 void bus_link_down(struct link *l, bool overflow);  /* and says so */
 
@@ -89,5 +115,15 @@ void bus_link_down(struct link *l, bool overflow);  /* and says so */
 void bus_links_look(struct bus *b);
 
 void bus_tell(struct bus *b, struct cluster_event event);
+
+/* ---- bus_renew.c ---- */
+
+void bus_adopt_policy(struct bus *b);
+void bus_links_renew(struct bus *b); /* just before a tick, when no request is waiting */
+bool bus_link_is_accepted(const struct link *l);
+void bus_link_drain(struct link *l);
+void bus_link_drained(struct link *l);
+bool bus_link_must_wait(const struct link *l);
+void bus_link_release_successors(const struct link *old); /* after a draining link was closed */
 
 #endif

@@ -11,7 +11,8 @@
 #include "cluster/placement/survey.h"
 #include "cluster/report.h"
 #include "engine/set/slot_size.h"
-#include "server/cluster/cluster_service.h"
+#include "server/cluster/bus_settings.h"
+#include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/region_info.h"
 #include "server/cluster/slot_drop.h"
 #include "server/node/node.h"
@@ -61,8 +62,10 @@ static void section(void *context, struct buf *out)
     struct slot_drop_figures f;
 
     buf_append_format(out, "cluster_enabled:%d\r\n", node_is_cluster(context));
-    if (node_bus(context) != NULL)
+    if (node_bus(context) != NULL) {
         cluster_service_read(node_bus(context), print_risk, out);
+        bus_settings_print_info(node_config(context), node_bus(context)->bus, out);
+    }
     if (s == NULL)
         return;
     slot_drop_figures(cluster_service_drop(s), &f);

@@ -248,7 +248,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_CONNECT:
     case CLUSTER_CLOSE:
     case CLUSTER_SEND:
-        bus_obey(s->bus, a);
+        bus_obey(s->bus, a, s->tls_first);
         break;
     case CLUSTER_PERSIST:
         if (a->sync)

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "cluster/model/codec.h"
 #include "cluster/region/promotion.h"
 #include "cluster/report.h"
 #include "cluster/sync/ledger_rules.h"
@@ -22,7 +23,7 @@
 #include "engine/set/txn/txn.h"
 #include "persistence/wal.h"
 #include "server/client/clients.h"
-#include "server/cluster/bus.h"
+#include "server/cluster/bus_settings.h"
 #include "server/cluster/cluster_health.h"
 #include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/map_board.h"
@@ -101,6 +102,8 @@ static struct cluster_actions step_core(struct cluster_service *s, const struct 
     todo = cluster_step(s->core, event, now_of(s));
     s->stepping = false;
     pthread_mutex_unlock(&s->core_lock);
+    if (event->type == CLUSTER_EVENT_CONFIG)
+        s->tls_first = event->config->tls_cluster;
     save_ledger(s, &todo);
     cluster_holdings_mark(s);
     note_lease_on_recovery(s, &todo);
@@ -305,6 +308,18 @@ static void redirect_blocked(struct cluster_service *s)
     map_leave(s->board);
 }
 
+void cluster_service_on_message(void *context, link_t link, uint8_t *bytes, size_t size, bool over_tls)
+{
+    const struct cluster_event event = {.type = CLUSTER_EVENT_MESSAGE, .link = link, .bytes = slice_of(bytes, size)};
+    struct cluster_service *s = context;
+
+    pthread_mutex_lock(&s->lock);
+    if (over_tls != s->tls_first)
+        codec_swap_ports(bytes, size);
+    cluster_service_step(s, &event, NULL, NULL);
+    pthread_mutex_unlock(&s->lock);
+}
+
 void cluster_service_on_event(void *context, const struct cluster_event *event)
 {
     cluster_service_step(context, event, NULL, NULL);
@@ -428,6 +443,14 @@ void cluster_service_configure(struct cluster_service *s, const struct cluster_c
 void cluster_service_set_tls(struct cluster_service *s, struct tls_context *take_tls)
 {
     bus_set_tls(s->bus, take_tls);
+}
+
+void cluster_service_update_bus_policy(struct cluster_service *s)
+{
+    struct bus_policy policy;
+
+    bus_settings_read(node_config(s->node), &policy);
+    bus_set_policy(s->bus, &policy);
 }
 
 void cluster_service_publish(struct cluster_service *s, struct slice channel, struct slice text, bool sharded)

@@ -106,6 +106,9 @@ void cluster_service_set_source(struct cluster_service *s, const char *address);
 /* CONFIG SET of a cluster-* directive. Inside a transaction and during loading, it applies at the next tick. */
 void cluster_service_configure(struct cluster_service *s, const struct cluster_config *config, uint64_t send_buffer_max);
 
+/* Applies a change of cluster-secret, tls-cluster or their companions to the links of the bus. */
+void cluster_service_update_bus_policy(struct cluster_service *s);
+
 /* With tls-cluster: new links of the bus use these certificates. */
 void cluster_service_set_tls(struct cluster_service *s, struct tls_context *take_tls);
 

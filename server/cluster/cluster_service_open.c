@@ -22,7 +22,7 @@
 #include "persistence/state_file.h"
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
-#include "server/cluster/bus.h"
+#include "server/cluster/bus_settings.h"
 #include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/cluster_sync.h"
 #include "server/cluster/map_board.h"
@@ -181,12 +181,14 @@ static enum err bus_make(struct cluster_service *s, const struct cluster_service
                               .port = cluster_bus_port(&options->config),
                               .send_buffer_max = options->send_buffer_max,
                               .event = cluster_service_on_event,
+                              .message = cluster_service_on_message,
                               .context = s};
 
-    s->speaks_tls = options->config.tls_cluster;
-    if (s->speaks_tls && options->config.tls_port == 0)
+    bus_settings_read(node_config(s->node), &bus.policy);
+    s->tls_first = options->config.tls_cluster;
+    if (bus.policy.tls && options->config.tls_port == 0)
         return err_set(ERR_INVALID, "tls-cluster needs a tls-port, from which the bus port is derived");
-    if (s->speaks_tls)
+    if (bus.policy.tls || bus.policy.tls_is_optional)
         TRY(tls_settings_load(node_tls(s->node), &bus.take_tls));
     return bus_open(&bus, &s->bus);
 }

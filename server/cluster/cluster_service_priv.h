@@ -26,7 +26,6 @@ struct cluster_service {
     char *dir, *config_file;
     struct state_file *file; /* nodes.conf */
     int lock_fd;
-    bool speaks_tls; /* the bus */
     msec_t wall_start_ms, monotonic_start_ms;
 
     _Atomic msec_t writes_until_ms; /* monotonic; see cluster_writes_until */
@@ -42,6 +41,7 @@ struct cluster_service {
     pthread_mutex_t core_lock;      /* taken after lock and slots */
     struct cluster *core;           /* Changed under both locks, read under either */
     struct cluster_config *put_off; /* Under core_lock: settings for the next tick; NULL: none */
+    bool tls_first;                 /* Under lock: tls-cluster as the core knows it, which gives the order of ports in its messages */
     bool stepping;                  /* Under lock: core_lock is held too */
     lsn_t reported;                 /* Under lock: the log's end as the core knows it */
     struct buf unsaved;             /* Under lock: nodes.conf that may wait; empty: nothing waits */
@@ -80,6 +80,7 @@ void cluster_holdings_forget(struct cluster_service *s);
 /* ---- cluster_service.c; the context is the service ---- */
 
 void cluster_service_on_event(void *context, const struct cluster_event *event); /* from the bus */
+void cluster_service_on_message(void *context, link_t link, uint8_t *bytes, size_t size, bool over_tls);
 void cluster_service_on_held(void *context);                                     /* from write_hold.h */
 void cluster_service_report(void *context);                                      /* tells the core where the data stands */
 

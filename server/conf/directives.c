@@ -4,6 +4,7 @@
  * Directives that work are grouped by subject, and help.c names the first row of each group. The help text is the manual's description.
  * The numbers of enums are indexes of their words, which stand in the order in which Redis' error messages name them.
  */
+#include "server/conf/bus_directives.h"
 #include "server/conf/group_directives.h"
 #include "server/conf/modules.h"
 #include "server/conf/seed_list.h"
@@ -102,7 +103,9 @@ const struct option option_table[] = {
     S("tls-ca-cert-dir", NULL, 0, "", "A directory of trusted CA certificates."),
     E("tls-auth-clients", NULL, 0, "yes", tls_client_words, "Whether clients must present a certificate."),
     B("tls-replication", NULL, 0, "no", "Use TLS for the connection to the master."),
-    B("tls-cluster", NULL, 0, "no", "Use TLS for the cluster bus and for slot migration. On a cluster node, a change needs a restart."),
+    B("tls-cluster", NULL, 0, "no",
+      "Use TLS for the cluster bus and for slot migration. Change it on a running cluster or group with `cairn-cluster tls`."),
+    B("tls-cluster-optional", NULL, 0, "no", "Accept bus connections both with and without TLS, while TLS is being turned on or off."),
     S("tls-protocols", NULL, 0, "", "The allowed TLS versions, for example `\"TLSv1.2 TLSv1.3\"`."),
     S("tls-ciphers", NULL, 0, "", "The allowed ciphers for TLS 1.2 and earlier, in OpenSSL's syntax."),
     S("tls-ciphersuites", NULL, 0, "", "The allowed cipher suites for TLS 1.3."),
@@ -282,6 +285,11 @@ const struct option option_table[] = {
       "The file in which the node saves its identity and its view of the cluster. The node writes it itself."),
     I("cluster-node-timeout", NULL, 0, "15000", 0, ANY, "Milliseconds for which a node may be unreachable before it is considered failed."),
     I("cluster-port", NULL, IMM, "0", 0, 65535, "The port of the cluster bus. 0 means the client port plus 10000."),
+    Z("cluster-secret", OPTION_STRING, SECRET, "", bus_directives_shape_secret,
+      "The secret, of 16 to 512 bytes, that the nodes of a cluster or group must prove to each other on the bus. Change it with "
+      "`cairn-cluster secret`."),
+    Z("cluster-secret-accept", OPTION_LIST, SECRET, "", bus_directives_shape_accepted,
+      "Up to four further secrets that peers may use while the secret is being changed. The word `none` admits peers without a secret."),
     Z("cluster-announce-ip", OPTION_STRING, 0, "", shape_host,
       "The IP address or host name under which other nodes and clients reach this node."),
     I("cluster-announce-port", NULL, 0, "0", 0, 65535, "The client port to announce, if it differs from `port`."),

@@ -113,7 +113,7 @@ static const struct rule {
     {"replica-announced", "group-name", false, ": the Sentinel port lists every replica"},
     {"cluster-announce-ip", "group-name", false, ": a node announces its address in group-nodes"},
     {"tls-proxy-port", "tls-port", true, ""},
-    {"tls-proxy-port", "tls-replication", true, " yes, so that forwarded commands are encrypted too"},
+    {"tls-cluster-optional", "tls-port", true, ""},
     {"tls-sentinel-port", "tls-port", true, ", to which it sends its clients"},
 };
 
@@ -125,6 +125,8 @@ static enum err check_consistent(void *context, struct config *c)
     for (const struct rule *r = rules; r < rules + sizeof rules / sizeof *rules; r++)
         if (is_changed(c, r->directive) && is_changed(c, r->other) != r->needs)
             return err_set(ERR_INVALID, "%s %s %s%s", r->directive, r->needs ? "needs" : "cannot be combined with", r->other, r->reason);
+    if (is_changed(c, "tls-proxy-port") && !config_bool(c, "tls-replication") && !config_bool(c, "tls-cluster-optional"))
+        return err_set(ERR_INVALID, "tls-proxy-port needs tls-replication yes, so that forwarded commands are encrypted too");
     if (is_changed(c, "region") && !config_bool(c, "cluster-enabled") && !group_directives_enabled(c))
         return err_set(ERR_INVALID, "region needs cluster-enabled or group-name");
     if (!group_directives_enabled(c))
@@ -136,12 +138,20 @@ static enum err check_consistent(void *context, struct config *c)
     return check_lists(c);
 }
 
+static const char *port_directive(struct config *c, bool tls)
+{
+    const char *announced = tls ? "cluster-announce-tls-port" : "cluster-announce-port";
+
+    return is_changed(c, announced) ? announced : tls ? "tls-port" : "port";
+}
+
 /* A running node may pass through these states, while its password is changed or while it is removed from the group. */
 static enum err check_can_join(struct config *c)
 {
     const bool tls = config_bool(c, "tls-cluster");
-    const char *announced = tls ? "cluster-announce-tls-port" : "cluster-announce-port";
-    const char *directive = is_changed(c, announced) ? announced : tls ? "tls-port" : "port";
+    const char *directive = port_directive(c, tls);
+    /* If the bus port does not follow from the listed port, the list may name either of a node's ports. */
+    const int64_t other_port = is_changed(c, "cluster-port") ? config_int(c, port_directive(c, !tls)) : 0;
     struct group_config group = {0};
 
     if (is_changed(c, "requirepass") && !is_changed(c, "masterauth"))
@@ -151,7 +161,7 @@ static enum err check_can_join(struct config *c)
         return err_set(ERR_INVALID, "the bus cannot use %s plus %d. Choose a lower port, or set cluster-port", tls ? "tls-port" : "port",
                        CLUSTER_PORT_INCREMENT);
     for (size_t i = 0; i < group.node_count; i++)
-        if (group.nodes[i].port == config_int(c, directive))
+        if (group.nodes[i].port == config_int(c, directive) || group.nodes[i].port == other_port)
             return OK;
     return err_set(ERR_INVALID, "group-nodes does not list this node: no entry has its %s, %d (tls-cluster is %s)", directive,
                    (int)config_int(c, directive), tls ? "yes" : "no");
@@ -171,6 +181,10 @@ static const char *const without_effect[] = {
 
 void group_directives_report(struct config *c, const char *directive)
 {
+    const bool is_for_bus = slice_starts(slice_str(directive), "cluster-secret") || strcmp(directive, "tls-cluster-optional") == 0;
+
+    if (is_for_bus && is_changed(c, directive) && !group_directives_enabled(c) && !config_bool(c, "cluster-enabled"))
+        log_event(LOG_WARNING, "%s has no effect without cluster-enabled or group-name", directive);
     for (size_t i = 0; i < sizeof without_effect / sizeof *without_effect; i++)
         if (strcmp(directive, without_effect[i]) == 0 && group_directives_enabled(c) && is_changed(c, directive))
             log_event(LOG_WARNING, "%s has no effect in a replica group", directive);

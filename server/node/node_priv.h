@@ -69,7 +69,6 @@ struct node {
     bool spools; /* it has opened the spool (base/spool.h) */
     unsigned databases;
     bool cluster;
-    bool tls_cluster;  /* the directive as it was at the start */
     bool is_recovered; /* Under config_hold. The node may still be `loading`, but cluster_service is set */
     atomic_int port; /* CONFIG SET may change it */
     int tls_port;

@@ -24,6 +24,7 @@ unit_test(replica_progress SOURCES test_replica_progress.c ${CMAKE_SOURCE_DIR}/s
           ${CMAKE_SOURCE_DIR}/server/replication/replica/replica_lag.c USES base)
 unit_test(sync_pair SOURCES test_sync_pair.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_pair.c USES cluster)
 unit_test(tls_pipe SOURCES test_tls_pipe.c USES server_whole)
+unit_test(bus_auth SOURCES test_bus_auth.c USES server_cluster)
 unit_test(sentinel SOURCES test_sentinel.c USES server_sentinel)
 unit_test(supervise SOURCES test_supervise.c ${CMAKE_SOURCE_DIR}/server/supervise.c USES base)
 unit_test(files SOURCES test_files.c ${CMAKE_SOURCE_DIR}/server/files.c USES server_conf)
