@@ -1,6 +1,7 @@
 room(cluster_admin
     SOURCES
         admin.c
+        bus_change.c
         census.c
         census_inventory.c
         census_regions.c

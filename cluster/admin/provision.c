@@ -97,6 +97,54 @@ static enum err copy_archive(const struct admin *a, const struct provision *p, c
     return e;
 }
 
+/* ---- The secret of the bus ---- */
+
+/* A node with another secret was set up for another cluster, or by mistake. */
+static enum err compare_secrets(const struct provision *p, const struct answer *wanted, const struct answer *present)
+{
+    const struct answer *ours = answer_field(wanted, "cluster-secret"), *theirs = answer_field(present, "cluster-secret");
+    const char *from = NET_ENDPOINT_TEXT(p->from), *to = NET_ENDPOINT_TEXT(p->to);
+    const bool has_secret = ours != NULL && ours->text.size > 0;
+
+    if (theirs == NULL && has_secret)
+        return err_set(ERR_INVALID, "%s has a cluster-secret, but %s is not Cairn, or its version is too old for that", from, to);
+    if (theirs == NULL || theirs->text.size == 0 || (has_secret && slice_equal(buf_slice(&ours->text), buf_slice(&theirs->text))))
+        return OK;
+    if (has_secret)
+        return err_set(ERR_INVALID, "%s has another cluster-secret than %s: give it the same one, or none", to, from);
+    return err_set(ERR_INVALID, "%s has a cluster-secret, but %s has none: remove it, or first run \"cairn-cluster secret\"", to, from);
+}
+
+static enum err align_secret(const struct admin *a, const struct provision *p, bool copies)
+{
+    struct net_call calls[] = {{.to = *p->from, .login_is_optional = true}, {.to = *p->to, .login_is_optional = true}};
+    enum err e;
+
+    for (size_t i = 0; i < 2; i++)
+        NET_CALL_ADD(&calls[i], "CONFIG", "GET", "cluster-secret*");
+    a->call(a->context, calls, 2);
+    e = net_call_result(&calls[0]);
+    if (e == OK)
+        e = net_call_result(&calls[1]);
+    if (e == OK)
+        e = compare_secrets(p, net_call_reply(&calls[0], 0), net_call_reply(&calls[1], 0));
+    if (e == OK && copies)
+        e = copy_settings(a, p, net_call_reply(&calls[0], 0), net_call_reply(&calls[1], 0));
+    net_call_fini(&calls[0]);
+    net_call_fini(&calls[1]);
+    return e;
+}
+
+enum err provision_check_secret(const struct admin *a, const struct provision *p)
+{
+    return align_secret(a, p, false);
+}
+
+enum err provision_secret(const struct admin *a, const struct provision *p)
+{
+    return align_secret(a, p, true);
+}
+
 /* ---- Users, as the lines of ACL LIST: "user NAME RULE ..." ---- */
 
 static struct slice take_user_name(struct slice *line)

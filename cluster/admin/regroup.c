@@ -79,6 +79,12 @@ static bool lists(struct slice list, const struct census_node *n)
     return false;
 }
 
+/* Such a node may have another secret than the master while the secret is being changed. */
+static bool is_connected(const struct census_node *n)
+{
+    return n->is_member && !n->row.is_failed;
+}
+
 static enum err inspect_new_node(const struct change *c, struct entry *entry)
 {
     const struct slice info = census_info(entry->node), group = census_info(c->master), id = info_text_field(info, "group_id");
@@ -92,6 +98,8 @@ static enum err inspect_new_node(const struct change *c, struct entry *entry)
     if (id.size > 0 ? !slice_equal(id, info_text_field(group, "group_id")) : slice_contains(info, ":keys="))
         return err_set(ERR_INVALID, "%s has keys or belongs to another group: start it with an empty data directory",
                        ADDRESS_OF(entry->node));
+    if (!is_connected(entry->node))
+        TRY(provision_check_secret(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &entry->node->endpoint}));
     NET_CALL_ADD(&call, "CONFIG", "GET", "group-witnesses");
     c->admin->call(c->admin->context, &call, 1);
     e = net_call_result(&call);
@@ -314,6 +322,8 @@ static enum err apply_list(const struct change *c)
     if (c->wanted->simulate)
         return OK;
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
+        if (e->joins && !is_connected(e->node))
+            TRY(provision_secret(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &e->node->endpoint}));
         if (e->joins && !e->node->row.is_in_sync)
             TRY(operation_provision(&(struct operation){.admin = c->admin, .census = c->census}, c->master, e->node));
         if (e->is_listed && e->node != c->master)

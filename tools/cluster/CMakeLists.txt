@@ -2,6 +2,7 @@
 add_executable(cairn-cluster
     acl_command.c
     arguments.c
+    bus_commands.c
     cairn_cluster.c
     check_command.c
     config_command.c

@@ -47,7 +47,7 @@ static const struct option_row further_rows[] = {
     {"--standby-lag", NULL, OPTION_TEXT, &given.standby_lag, "SECONDS", "check: how far a standby region may be behind (default: 60)"},
     {"--by", NULL, OPTION_TEXT, &given.by, "slots|bytes", "rebalance: with bytes, also count the sizes of the slots (default: slots)"},
     {"--file", NULL, OPTION_TEXT, &given.file, "FILE",
-     "config, acl: further arguments, such as passwords, one per line; - is the standard input"},
+     "config, acl, secret: further arguments, such as passwords, one per line; - is the standard input"},
     {"--no-save", NULL, OPTION_FLAG, &given.no_save, NULL, "change the running nodes, but not their files"},
     {"--version", NULL, OPTION_FLAG, &wants_version, NULL, "print the version"},
 };

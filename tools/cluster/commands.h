@@ -32,6 +32,10 @@ enum err rebalance_command(struct session *s, const struct arguments *a) WARN_UN
 enum err cancel_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 enum err verify_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 
+/* bus_commands.c */
+enum err secret_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+enum err tls_command(struct session *s, const struct arguments *a) WARN_UNUSED;
+
 /* regions.c */
 enum err switchover_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 enum err promote_command(struct session *s, const struct arguments *a) WARN_UNUSED;

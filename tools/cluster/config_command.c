@@ -9,6 +9,7 @@
 #include "base/glob.h"
 #include "cluster/admin/directive.h"
 #include "cluster/admin/info_text.h"
+#include "tools/cluster/bus_commands.h"
 #include "tools/cluster/commands.h"
 #include "tools/cluster/lockout.h"
 #include "tools/cluster/rollout.h"
@@ -138,6 +139,23 @@ static bool has_own_values(const struct settings *all, struct setting wanted)
     return false;
 }
 
+/* These would separate the nodes if some had the new value and others the old one. */
+static enum err check_bus_directive(const struct settings *all, struct setting wanted)
+{
+    const struct slice tls = SLICE_LITERAL("tls-cluster"), secret = SLICE_LITERAL("cluster-secret");
+    const bool tls_differs = settings_differ(all, SETTING_DIRECTIVE, tls);
+
+    if (all->census->kind == CENSUS_SINGLE)
+        return OK;
+    if (slice_equal(wanted.name, secret) ||
+        (slice_is(wanted.name, "cluster-secret-accept") && settings_differ(all, SETTING_DIRECTIVE, secret)))
+        return err_set(ERR_INVALID, "use \"cairn-cluster secret\", which changes the secret of all nodes without an outage");
+    if ((slice_starts(wanted.name, "tls-cluster") && tls_differs) ||
+        (slice_equal(wanted.name, tls) && !slice_equal(settings_any_value(all, SETTING_DIRECTIVE, tls), wanted.value)))
+        return err_set(ERR_INVALID, "use \"cairn-cluster tls\", which turns TLS between the nodes on or off without an outage");
+    return OK;
+}
+
 static enum err check_directive(const struct settings *all, struct setting wanted)
 {
     static const char identities[] =
@@ -156,7 +174,7 @@ static enum err check_directive(const struct settings *all, struct setting wante
     if (directive_is_regional(wanted.name) && settings_differ(all, SETTING_DIRECTIVE, wanted.name) &&
         !differs_unexpectedly(all, wanted.name))
         return err_set(ERR_INVALID, "each region has its own %s: choose one with --region", name);
-    return OK;
+    return check_bus_directive(all, wanted);
 }
 
 static enum err print_plan(const struct rollout *r, const struct change *c)
@@ -318,6 +336,8 @@ static enum err set(struct rollout *r)
 
     if (r->words.count == 0 || r->words.count % 2 != 0 || r->words.count / 2 > DIRECTIVES_MAX)
         return err_set(ERR_SYNTAX, "set takes 1 to %d pairs of a name and a value; quote a value that has spaces", DIRECTIVES_MAX);
+    if (r->words.count == 2 && slice_is(slice_str(r->words.items[0]), "cluster-secret") && r->arguments->region == NULL)
+        return bus_commands_set_secret(r, r->words.items[1]);
     c = xcalloc(1, sizeof *c);
     for (size_t i = 0; i < r->words.count && e == OK; i += 2)
         e = add_pair(c, &r->words.items[i]);
