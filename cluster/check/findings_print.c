@@ -4,6 +4,7 @@
 #include "cluster/check/findings_print.h"
 
 #include "base/text.h"
+#include "cluster/admin/info_text.h"
 
 enum { NODES_SHOWN_MAX = 8 };
 
@@ -47,6 +48,42 @@ static void print_in_order(const struct findings *f, struct buf *out, finding_pr
 static const char *name_of(const struct census_node *n, char text[NET_ENDPOINT_TEXT_SIZE])
 {
     return n->endpoint.port != 0 ? net_endpoint_print(&n->endpoint, text) : n->row.id;
+}
+
+/* ---- Notes, which do not count as findings ---- */
+
+/* An older version does not report on its bus, which is certainly open if it has no TLS port. */
+static bool has_open_bus(struct slice info)
+{
+    return info_text_field(info, "bus_open").data != NULL ? info_text_is(info, "bus_open", "1") : !slice_contains(info, ":name=tls,");
+}
+
+static bool changes_secret(struct slice info)
+{
+    return info_text_is(info, "bus_secret", "changing");
+}
+
+static bool changes_tls(struct slice info)
+{
+    return info_text_is(info, "bus_tls", "changing");
+}
+
+static const struct note {
+    bool (*applies)(struct slice info);
+    const char *text;
+} notes[] = {
+    {has_open_bus, "The bus is open: any server that reaches a bus port can join. Set a cluster-secret with `cairn-cluster secret`."},
+    {changes_secret, "A change of the cluster-secret is not complete. Finish it with `cairn-cluster secret`."},
+    {changes_tls, "The bus accepts links both with and without TLS. Finish the change with `cairn-cluster tls`."},
+    {0},
+};
+
+static bool note_applies(const struct note *note, const struct census *c)
+{
+    for (size_t i = 0; i < c->count && c->kind != CENSUS_SINGLE; i++)
+        if (c->nodes[i].answered && note->applies(census_info(&c->nodes[i])))
+            return true;
+    return false;
 }
 
 /* ---- Text ---- */
@@ -107,6 +144,9 @@ void findings_print(const struct findings *f, struct buf *out)
     for (size_t i = 0; i < FINDINGS_CHECKS; i++)
         if (f->checks[i].is_truncated)
             buf_append_format(out, "The check %s has more findings than these %d.\n", f->checks[i].name, FINDINGS_PER_CHECK_MAX);
+    for (const struct note *note = notes; note->text != NULL; note++)
+        if (note_applies(note, f->census))
+            buf_append_format(out, "Note: %s\n\n", note->text);
     findings_print_standby(f->census, out);
     print_checks(f, FINDING_OK, "Passed:", out);
     print_checks(f, FINDING_UNKNOWN, "Not checked on every node:", out);
@@ -163,6 +203,20 @@ static void print_standby_json(const struct census *c, struct buf *out)
     buf_append_str(out, "}}");
 }
 
+static void print_notes_json(const struct census *c, struct buf *out)
+{
+    size_t count = 0;
+
+    buf_append_str(out, ", \"notes\": [");
+    for (const struct note *note = notes; note->text != NULL; note++) {
+        if (!note_applies(note, c))
+            continue;
+        buf_append_str(out, count++ > 0 ? ", " : "");
+        text_json(out, slice_str(note->text));
+    }
+    buf_append_byte(out, ']');
+}
+
 void findings_print_json(const struct findings *f, struct buf *out)
 {
     bool is_truncated = false;
@@ -175,6 +229,7 @@ void findings_print_json(const struct findings *f, struct buf *out)
     buf_append_format(out, "}, \"truncated\": %s, \"findings\": [", is_truncated ? "true" : "false");
     print_in_order(f, out, print_finding_json);
     buf_append_byte(out, ']');
+    print_notes_json(f->census, out);
     if (f->census->standby_region[0] != '\0')
         print_standby_json(f->census, out);
     buf_append_str(out, "}\n");
