@@ -30,6 +30,7 @@ static const struct option_row rows[] = {
     {"--machine", NULL, OPTION_TEXT, &options.machine, "NAME", "configure: the Kubernetes node of this pod"},
     {"--zone-label", NULL, OPTION_TEXT, &options.zone_label, "LABEL", "configure: the label of that node which names its zone"},
     {"--no-password", NULL, OPTION_FLAG, &options.no_password, NULL, "configure: the default user needs no password"},
+    {"--no-cluster-secret", NULL, OPTION_FLAG, &options.no_cluster_secret, NULL, "do not protect the bus with a cluster-secret"},
     {"--name", NULL, OPTION_TEXT, &options.name, "NAME", "the name of the StatefulSet"},
     {"--namespace", NULL, OPTION_TEXT, &options.namespace, "NAME", "its namespace"},
     {"--domain", NULL, OPTION_TEXT, &options.domain, "NAME", "the DNS name of its headless service"},

@@ -10,17 +10,19 @@
 /* The strings are borrowed from the command line. */
 struct kube_options {
     enum census_kind mode;
+    const char *name, *domain;
+    struct link_options link;
+    bool no_cluster_secret;
 
     /* configure */
     const char *host, *machine, *zone_label;
     bool no_password;
 
     /* prepare and apply */
-    const char *name, *namespace, *domain;
+    const char *namespace;
     long pods, shards, copies;
     bool force;
     msec_t timeout_ms;
-    struct link_options link;
     char **restore; /* the command that fills a new installation, or NULL */
 };
 

@@ -7,7 +7,7 @@
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 #include "tools/kube/api.h"
-#include "tools/kube/commands.h"
+#include "tools/kube/cluster_secret.h"
 
 #include <ctype.h>
 #include <openssl/sha.h>
@@ -52,6 +52,22 @@ static enum err add_zone(struct buf *out, const struct kube_options *o)
     return OK;
 }
 
+static enum err add_cluster_secret(struct buf *out, const struct kube_options *o)
+{
+    struct buf secret = {0}, accepted = {0};
+    const enum err e = cluster_secret_for_pod(o, &secret, &accepted);
+
+    if (secret.size > 0) {
+        buf_append_byte(&secret, '\0');
+        add_directive(out, "cluster-secret", (const char *)secret.data);
+    }
+    if (accepted.size > 0) /* the server has quoted the words of this list */
+        buf_append_format(out, "cluster-secret-accept %.*s\n", (int)accepted.size, (const char *)accepted.data);
+    buf_free(&secret);
+    buf_free(&accepted);
+    return e;
+}
+
 static enum err write_directives(struct buf *out, const struct kube_options *o)
 {
     char secret[LINK_PASSWORD_MAX];
@@ -65,6 +81,7 @@ static enum err write_directives(struct buf *out, const struct kube_options *o)
     if (o->mode == CENSUS_CLUSTER)
         add_directive(out, "cluster-announce-hostname", o->host);
     TRY(add_zone(out, o));
+    TRY(add_cluster_secret(out, o));
     return atomic_file_write(vfs_posix(), RUN_FOLDER, "node.conf", buf_slice(out));
 }
 

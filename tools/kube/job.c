@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "cluster/admin/info_text.h"
 #include "cluster/admin/provision.h"
+#include "tools/kube/cluster_secret.h"
 #include "tools/kube/shape.h"
 
 #include <spawn.h>
@@ -142,7 +143,8 @@ enum err job_prepare(const struct kube_options *o)
 /* A rollout waits for new pods, and these are not ready before they have their roles. So the shape comes first. */
 enum err job_apply(const struct kube_options *o)
 {
-    static release_stage *const stages[] = {shape_apply, restore, complete_installation, await_rollout, align_settings, update_users};
+    static release_stage *const stages[] = {shape_apply,    restore,      complete_installation, await_rollout,
+                                            align_settings, update_users, cluster_secret_apply};
     struct release r;
     enum err e = release_init(&r, o);
 

@@ -17,13 +17,19 @@ static void print_warning(void *context, const char *text)
 
 enum err release_init(struct release *r, const struct kube_options *o)
 {
-    char first[NET_ENDPOINT_TEXT_SIZE];
-
-    *r = (struct release){.options = o, .wanted = (size_t)o->pods};
+    *r = (struct release){0};
     if (o->name == NULL || o->namespace == NULL || o->domain == NULL || o->pods < 1 || o->pods > RELEASE_PODS_MAX)
         return err_set(ERR_SYNTAX, "this command needs --name, --namespace, --domain, and 1 to %d --pods", RELEASE_PODS_MAX);
     if (o->mode == CENSUS_CLUSTER && (o->shards < 1 || o->copies < 1 || o->shards > o->pods / o->copies))
         return err_set(ERR_SYNTAX, "a cluster needs --shards and --copies, and enough --pods for them");
+    return release_connect(r, o);
+}
+
+enum err release_connect(struct release *r, const struct kube_options *o)
+{
+    char first[NET_ENDPOINT_TEXT_SIZE];
+
+    *r = (struct release){.options = o, .wanted = (size_t)o->pods};
     r->pods = xcalloc(RELEASE_PODS_MAX, sizeof *r->pods);
     for (size_t i = 0; i < RELEASE_PODS_MAX; i++) {
         r->pods[i].port = CLIENT_PORT;

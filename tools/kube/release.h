@@ -21,6 +21,7 @@ struct release {
 };
 
 enum err release_init(struct release *r, const struct kube_options *o) WARN_UNUSED;
+enum err release_connect(struct release *r, const struct kube_options *o) WARN_UNUSED; /* only for calls to the pods */
 void release_fini(struct release *r);
 
 /*

@@ -12,6 +12,7 @@ LONG_SECONDS = 3600
 def check_cluster(r: Release, shards: int, copies: int, spares: int = 0) -> None:
     """The pods are the only nodes, and the copies of each shard are in different zones."""
     r.wait_ready(shards * copies + spares)
+    equal({r.info(pod, "cluster")["bus_secret"] for pod in r.pods()}, {"on"})
     zones = {r.ask(pod, "CLUSTER", "MYID").decode(): pod.spec["nodeName"][0] for pod in r.pods()}
 
     def is_laid_out() -> bool:
@@ -179,6 +180,27 @@ def _() -> None:
         equal(r.ready(), set(), "no pod is ready before the restore")
         r.upgrade(restore={**backups, "until": "latest"})
         writer.check()
+
+
+@test("a release without a cluster secret gets one, changes it while its pods restart, and turns it off", seconds=LONG_SECONDS)
+def _() -> None:
+    def secrets() -> set[bytes]:
+        return {r.ask(pod, "CONFIG", "GET", "cluster-secret")[1] for pod in r.pods()}
+
+    with kubernetes() as k:
+        r = Release(k, "db")
+        own = {"existingSecret": put_secret(k, "db", {"password": "first", "operator-password": "second", "metrics-token": "token"})}
+        r.upgrade(mode="group", auth={**own, "openBus": True})
+        equal(secrets(), {b""})
+        with Writer(r) as writer:
+            r.upgrade(auth=own)
+            equal([len(secret) for secret in secrets()], [64], "the secret is derived from the operator's password")
+            put_secret(k, "db", {"cluster-secret": 'a "secret" of our own\n'})
+            r.upgrade()
+            equal((secrets(), {r.info(pod, "cluster")["bus_secret"] for pod in r.pods()}), ({b'a "secret" of our own'}, {"on"}))
+            r.upgrade(auth={**own, "openBus": True})
+            equal(secrets(), {b""})
+            writer.check()
 
 
 @test("without zones, a group with a witness is spread over the machines", seconds=LONG_SECONDS)

@@ -26,8 +26,9 @@ config: {}
 auth:
   enabled: true         # false lets clients in without a password
   password: ""          # of the default user; without it, the chart generates one
-  existingSecret: ""    # has the keys password, operator-password and metrics-token
+  existingSecret: ""    # has the keys password, operator-password, metrics-token, and optionally cluster-secret
   usersSecret: ""       # has the key users.acl, with further users
+  openBus: false        # true turns the cluster secret off, which a downgrade to 0.8 needs
 
 tls:
   existingSecret: ""    # has the keys tls.crt, tls.key and ca.crt; naming it turns TLS on

@@ -69,7 +69,7 @@ group.witnesses: {{ .Values.group.witnesses | quote }}
   "(tls-)?(proxy-|sentinel-)?port|bind|dir|daemonize|include|(replica|slave)of|availability-zone|sync-replication"
   "requirepass|user|aclfile|(master|primary)(user|auth)|metrics-(enabled|port|bind|token|tls)|archive-(repository|key-file)"
   "tls-(cluster|replication|auth-clients|(cert|key|ca-cert)-file)|group-.*"
-  "cluster-(enabled|port|seeds|announce-.*|repair-(copies|spares|user|auth))" -}}
+  "cluster-(enabled|port|seeds|secret.*|announce-.*|repair-(copies|spares|user|auth))" -}}
 {{- range $directive, $_ := $v.config -}}
   {{- if regexMatch (printf "^(%s)$" (join "|" $own)) $directive -}}
     {{- fail (printf "config.%s cannot be set, because the chart derives it from its other values" $directive) -}}

@@ -19,7 +19,7 @@ kind: Secret
 {{ include "cairn.metadata" (list . "") }}
   annotations: {helm.sh/resource-policy: keep}
 data:
-  {{- range list "password" "operator-password" "metrics-token" }}
+  {{- range list "password" "operator-password" "metrics-token" "cluster-secret" }}
   {{ . }}: {{ coalesce (get $given .) (get $kept .) (randAlphaNum 40 | b64enc) | quote }}
   {{- end }}
 {{- end }}

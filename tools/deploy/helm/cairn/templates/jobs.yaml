@@ -30,6 +30,9 @@ template:
           - --force
           {{- end }}
           {{- end }}
+          {{- if .Values.auth.openBus }}
+          - --no-cluster-secret
+          {{- end }}
           - --timeout={{ .Values.jobs.timeoutSeconds }}
           {{- include "cairn.loginOptions" . | nindent 10 }}
           {{- if $restore.repository }}

@@ -9,6 +9,9 @@ kind: StatefulSet
   annotations:
     cairn/fixed: {{ include "cairn.fixed" . | fromYaml | toJson | quote }}
     cairn/zone-label: {{ quote $zoneLabel }}
+    {{- if ne .Values.mode "single" }}
+    cairn/cluster-secret: managed
+    {{- end }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ include "cairn.pods" . }}
@@ -53,6 +56,12 @@ spec:
             - --host=$(POD).{{ include "cairn.domain" . }}
             - --machine=$(MACHINE)
             - --zone-label={{ $zoneLabel }}
+            - --name={{ $name }}
+            - --domain={{ include "cairn.domain" . }}
+            {{- include "cairn.loginOptions" . | nindent 12 }}
+            {{- if .Values.auth.openBus }}
+            - --no-cluster-secret
+            {{- end }}
             {{- if not .Values.auth.enabled }}
             - --no-password
             {{- end }}
@@ -64,7 +73,7 @@ spec:
             - {name: data, mountPath: /data, readOnly: true}
             - {name: run, mountPath: /cairn/run}
             - {name: api, mountPath: /cairn/api, readOnly: true}
-            - {name: auth, mountPath: /cairn/auth, readOnly: true}
+            {{- include "cairn.loginMounts" . | nindent 12 }}
             - {name: config, mountPath: /cairn/config, readOnly: true}
             - {name: state, mountPath: /cairn/state, readOnly: true}
             {{- if .Values.auth.usersSecret }}
