@@ -86,7 +86,8 @@ class Site:
     def __init__(self) -> None:
         self.terminal = manual.Terminal()
         self.terminal.environment.update(no_proxy="*", NO_PROXY="*", XDG_STATE_HOME=self.terminal.folder)
-        self.ports = {port: str(free_port()) for port in ("6379", "6380", "9121", "26379")}
+        self.ports = {port: str(free_port()) for port in ("6379", "6380", "7379", "7380", "9121", "26379", "27379")}
+        self.ports["16379"] = str(int(self.ports["6379"]) + 10000)
         self.machines = {number: Machine(self.terminal.work, number) for number in (*range(1, 10), *range(11, 17))}
         self.shell = RemoteShell(os.path.join(self.terminal.folder, "bin"),
                                  lambda host, command: self._as_root(self.machines[int(host.split(".")[-1])], command, ""))
@@ -117,6 +118,9 @@ class Site:
     def _as_root(self, machine: Machine, command: str, printed: str) -> None:
         if command.startswith("apt-get install "):
             self._install_package(machine)
+        elif command == "systemctl restart cairn-server":
+            machine.stop()
+            machine.start()
         elif command.startswith("systemctl "):
             {"systemctl start cairn-server": machine.start, "systemctl stop cairn-server": machine.stop}[command]()
         elif not command.startswith("chown "):
