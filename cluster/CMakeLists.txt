@@ -6,6 +6,7 @@ room(cluster
         model/core.c
         model/group_config.c
         model/health.c
+        model/identity_note.c
         model/ledger.c
         model/node.c
         model/ranges.c
@@ -36,10 +37,13 @@ room(cluster
         group/group.c
         group/group_step.c
         group/hello.c
-        group/identity.c
         group/membership.c
         group/switchover.c
         group/waiting.c
+        identity/admission.c
+        identity/identity_conf.c
+        identity/self_check.c
+        identity/witness_recovery.c
         ownership/arrival.c
         ownership/claim.c
         ownership/epoch.c

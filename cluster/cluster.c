@@ -23,6 +23,7 @@
 #include "cluster/failover/stepdown.h"
 #include "cluster/group/contact.h"
 #include "cluster/group/group_step.h"
+#include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
@@ -113,6 +114,7 @@ enum err cluster_new(const struct cluster_options *options, struct cluster **out
 
     c->bus = xcalloc(1, sizeof *c->bus);
     c->failover = xcalloc(1, sizeof *c->failover);
+    c->identity = xcalloc(1, sizeof *c->identity);
     c->ownership = xcalloc(1, sizeof *c->ownership);
     c->sync = xcalloc(1, sizeof *c->sync);
     c->region = region_state_new(options);
@@ -133,6 +135,7 @@ enum err cluster_new(const struct cluster_options *options, struct cluster **out
         c->myself = node_add(c, NULL, NODE_MYSELF | NODE_MASTER);
         cluster_changed_durable(c);
     }
+    self_check_open(c, options);
     apply_config(c, &options->config);
     stepdown_open(c, options);
     *out = c;
@@ -156,6 +159,7 @@ void cluster_free(struct cluster *c)
     action_free(c);
     free(c->bus);
     free(c->failover);
+    free(c->identity);
     free(c->ownership);
     free(c->sync);
     region_state_free(c->region);
@@ -364,7 +368,7 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
 
 static void handle(struct cluster *c, const struct cluster_event *event)
 {
-    if (cluster_is_group(c) && group_takes_event(c, event))
+    if (self_check_takes_event(c, event) || (cluster_is_group(c) && group_takes_event(c, event)))
         return;
     switch (event->type) {
     case CLUSTER_EVENT_START:
@@ -472,7 +476,7 @@ static void say_master(struct cluster *c)
     const struct node *master = c->myself->master;
 
     if (c->replicate_due && master != NULL) {
-        const char *ip = action_text(c, "%s", node_host(c, master));
+        const char *ip = action_text(c, "%s", identity_is_copy(c) ? "" : node_host(c, master));
         struct cluster_action *a = action_add(c, CLUSTER_REPLICATE);
 
         memcpy(a->node, master->id, sizeof a->node);
@@ -552,6 +556,7 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
     if (!voter && node_is_voter(c->myself) &&
         (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM))
         state_begin_lease(c);
+    self_check_run(c, event->type);
     region_run(c, event->type);
     if (cluster_is_group(c))
         group_run(c, event->type);

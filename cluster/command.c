@@ -12,6 +12,7 @@
 #include "cluster/failover/manual.h"
 #include "cluster/failover/role.h"
 #include "cluster/failover/stepdown.h"
+#include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
@@ -129,6 +130,7 @@ static bool refuse_pinned(struct cluster *c)
 static void reset(struct cluster *c, struct words w)
 {
     bool hard = w.count == 1 && slice_is(w.at[0], "hard"), had_record = c->sync->own != NULL;
+    const bool is_copy = identity_is_copy(c), keys_are_void = is_copy || c->region->displaced;
     struct node *me = c->myself;
     char id[CLUSTER_ID_SIZE + 1] = "";
 
@@ -140,16 +142,16 @@ static void reset(struct cluster *c, struct words w)
         command_error(c, "syntax error");
         return;
     }
-    if (node_is_master(me) && cluster_has_keys(c) && !c->region->displaced) {
+    if (node_is_master(me) && cluster_has_keys(c) && !keys_are_void) {
         command_error(c, "CLUSTER RESET can't be called with master nodes containing keys");
         return;
     }
-    if (refuse_last_copy(c) || refuse_pinned(c))
+    if (!is_copy && (refuse_last_copy(c) || refuse_pinned(c)))
         return;
     sync_leave(c);
     manual_reset(c);
     election_cancel(c);
-    if (!node_is_master(me) || c->region->displaced) {
+    if (!node_is_master(me) || keys_are_void) {
         role_promote(c);
         c->flush_due = true;
     }
@@ -167,7 +169,7 @@ static void reset(struct cluster *c, struct words w)
     handshake_forget_none(c);
     /* If the node crashed before its flush, it would claim the slots of its old keys (S8). They are marked until the step ends. */
     for (unsigned s = 0; s < SLOTS; s++)
-        slots_set_dropping(c, (slot_t)s, had_record && cluster_slot_keys(c, (slot_t)s) > 0);
+        slots_set_dropping(c, (slot_t)s, (had_record || is_copy) && cluster_slot_keys(c, (slot_t)s) > 0);
     if (hard) {
         c->current_epoch = c->failover->last_vote_epoch = c->failover->lost_since = me->config_epoch = 0;
         c->failover->lost_first = c->failover->lost_last = 0;
@@ -183,6 +185,7 @@ static void reset(struct cluster *c, struct words w)
         node_set_shard_id(c, me, id);
     }
     adoption_reset(c);
+    self_check_overrule(c);
     c->left_due = true;
     command_done(c);
 }
@@ -273,7 +276,10 @@ static void failover(struct cluster *c, struct words w)
         reply_words(c, "FAILOVER");
     else if (w.count == 1 && !force && !takeover)
         command_error(c, "syntax error");
-    else if (node_is_standby(me))
+    else if (identity_is_copy(c)) {
+        self_check_readmit(c);
+        command_ok(c);
+    } else if (node_is_standby(me))
         command_error(c, "A standby node cannot take over. Use cairn-cluster switchover or cairn-cluster promote");
     else if (refuse_pinned(c))
         return;

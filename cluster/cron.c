@@ -12,6 +12,8 @@
 #include "cluster/failover/migration.h"
 #include "cluster/failover/reelection.h"
 #include "cluster/failover/resign.h"
+#include "cluster/identity/admission.h"
+#include "cluster/identity/witness_recovery.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
@@ -71,6 +73,7 @@ static void tend_node(struct cluster *c, struct node *n)
         return;
     tend_link(c, n);
     handshake_repeat_meet(c, n);
+    admission_tick(c, n);
     if (!c->stood_still)
         failure_check(c, n);
 }
@@ -111,6 +114,7 @@ void cron_tick(struct cluster *c)
     reelection_tick(c);
     spread_tick(c);
     update_follow_grand(c);
+    witness_recovery_tick(c);
     sync_tick(c);
     if (!node_is_master(c->myself))
         arrival_forget_dropped(c);

@@ -9,7 +9,7 @@
  *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [lostSince N] [copyId N]
  *       [syncSalt N] [syncRecords promise/record,...] [changedShard 1] [meet-id 1]... [groupKind new|data|witness]
  *       [lostFirst N lostLast N] [spreadPauseEnd N] [repairPause N] [repairHold N repairHoldEnd N]
- *       [activation text] [displaced 1]
+ *       [activation text] [displaced 1], and those of identity/identity_conf.c
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
  *     The bracketed ones are ours; Redis skips variables that it does not know.
@@ -21,6 +21,7 @@
 #include "cluster/bus/handshake.h"
 #include "cluster/failover/ballot.h"
 #include "cluster/group/group_step.h"
+#include "cluster/identity/identity_conf.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/codec.h"
 #include "cluster/model/node.h"
@@ -152,6 +153,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
         buf_append_format(out, " spreadPauseEnd %lld", (long long)c->failover->spread.pause_end);
     if (c->failover->stepdown.copy_id != 0)
         buf_append_format(out, " copyId %llu", (unsigned long long)c->failover->stepdown.copy_id);
+    identity_conf_print(c, out);
     if (c->failover->changed_shard)
         buf_append_str(out, " changedShard 1");
     if (c->dropping_count > 0)
@@ -540,7 +542,7 @@ static enum err load_vars(struct cluster *c, struct slice rest)
             c->sync->salt = value;
         } else if (slice_equal(name, SLICE_LITERAL("changedShard"))) {
             c->failover->changed_shard = value != 0;
-        } else if (!repair_pause_load(c, name, value)) {
+        } else if (!repair_pause_load(c, name, value) && !identity_conf_load(c, name, value)) {
             handshake_load_meet(c, name);
         }
     }

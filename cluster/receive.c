@@ -3,7 +3,7 @@
  *
  * (1) Nothing is used before codec_check said OK.
  * (2) Any step here may close the link or remove a node; so the link is looked up again by its id after such a step.
- * (3) Only a known sender changes anything, apart from MEET, which starts a handshake.
+ * (3) Only the admitted process of a known sender changes anything, apart from MEET, which starts a handshake.
  * (4) A node of another generation is answered like a stranger. Only its region, its address and its REGION messages are read.
  */
 #include "cluster/bus/gossip.h"
@@ -20,6 +20,8 @@
 #include "cluster/failover/stepdown.h"
 #include "cluster/failover/vote.h"
 #include "cluster/group/group_step.h"
+#include "cluster/identity/admission.h"
+#include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/codec.h"
@@ -45,6 +47,7 @@ struct incoming {
     struct codec_header h;
     struct node *sender; /* NULL: not known, or still in handshake; never myself */
     struct codec_extensions ext; /* of a PING, PONG or MEET; borrows */
+    struct identity_note identity;
     struct open_claim open;      /* of a master's; borrows */
 };
 
@@ -301,10 +304,12 @@ static void receive_sync(struct cluster *c, struct incoming *in)
 
     if (l == NULL || !codec_read_sync(in->bytes, &body))
         return;
-    if (in->h.type == CODEC_SYNC_ANSWER)
-        round_on_answer(c, in->sender, &in->h, &body);
-    else
+    if (in->h.type != CODEC_SYNC_ANSWER) {
         witness_on_request(c, in->sender, l, &in->h, &body);
+        return;
+    }
+    round_on_answer(c, in->sender, &in->h, &body);
+    witness_recovery_on_record(c, &body);
 }
 
 static void receive_region(struct cluster *c, struct incoming *in)
@@ -433,6 +438,22 @@ static void offer_activation(struct cluster *c, const struct incoming *in)
         adoption_offer(c, link_find(c, in->link));
 }
 
+static void note_capabilities(struct link *l, const struct incoming *in)
+{
+    l->identity.is_capable = (in->h.features & CODEC_FEATURE_IDENTITY) != 0;
+    if (in->h.mflags & CODEC_MFLAG_EXTENSIONS) {
+        l->extensions = true;
+        if (in->sender != NULL)
+            in->sender->extensions = true;
+    }
+    /* Redis 8 would adopt an announced IPv4 address as its internal secret. It sends its own secret whenever it sends extensions. */
+    if (in->h.features != 0 || (is_ping_like(in->h.type) && in->h.extensions > 0)) {
+        l->takes_ipv4 = !in->ext.has_secret;
+        if (in->sender != NULL)
+            in->sender->takes_ipv4 = l->takes_ipv4;
+    }
+}
+
 void receive(struct cluster *c, link_t link, struct slice bytes)
 {
     struct incoming in = {.link = link, .bytes = bytes};
@@ -455,21 +476,14 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     in.sender = known_sender(c, in.h.sender);
     if (is_ping_like(in.h.type))
         codec_read_extensions(bytes, &in.ext);
-    if (cluster_is_group(c) && group_takes_message(c, l, &in.h, in.ext.hello))
+    in.identity = identity_note_read(in.ext.identity);
+    if (admission_takes_probe(c, l, &in.h, &in.identity) || (cluster_is_group(c) && group_takes_message(c, l, &in.h, in.ext.hello)))
         return;
     if (in.h.master[0] == '\0')
         in.open = (struct open_claim){in.ext.claimed, in.ext.claim_basis};
-    if (in.h.mflags & CODEC_MFLAG_EXTENSIONS) {
-        l->extensions = true;
-        if (in.sender != NULL)
-            in.sender->extensions = true;
-    }
-    /* Redis 8 would adopt an announced IPv4 address as its internal secret. It sends its own secret whenever it sends extensions. */
-    if (in.h.features != 0 || (is_ping_like(in.h.type) && in.h.extensions > 0)) {
-        l->takes_ipv4 = !in.ext.has_secret;
-        if (in.sender != NULL)
-            in.sender->takes_ipv4 = l->takes_ipv4;
-    }
+    note_capabilities(l, &in);
+    if (in.sender != NULL && admission_takes_message(c, l, in.sender, &in.h, &in.identity))
+        return;
     if (!region_accepts(c, &in.h)) {
         receive_other_generation(c, l, &in);
         offer_activation(c, &in);

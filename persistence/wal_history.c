@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "persistence/newest_segment.h"
 #include "persistence/wal_priv.h"
+#include "persistence/wal_progress.h"
 
 #include <inttypes.h>
 
@@ -116,9 +117,10 @@ static void positions_reset(struct wal *wal, const char *replid, lsn_t lsn, uint
     wal->history_number = wal->written_history = history_number(replid);
     atomic_store(&wal->pending_bytes, 0);
     atomic_store(&wal->tail, lsn);
-    pthread_mutex_unlock(&wal->append_lock);
     atomic_store(&wal->written, lsn);
     atomic_store(&wal->durable, lsn);
+    wal->generation++;
+    pthread_mutex_unlock(&wal->append_lock);
     atomic_store(&wal->floor, 0);
     atomic_store(&wal->damaged_end, 0);
 }
@@ -176,6 +178,16 @@ enum err wal_reset(struct wal *wal, const char *replid, lsn_t lsn, int selected)
 }
 
 /* ---- Figures ---- */
+
+struct wal_progress wal_progress(struct wal *wal)
+{
+    struct wal_progress progress;
+
+    pthread_mutex_lock(&wal->append_lock);
+    progress = (struct wal_progress){wal->generation, wal_durable(wal), wal->history_number};
+    pthread_mutex_unlock(&wal->append_lock);
+    return progress;
+}
 
 lsn_t wal_trimmed(struct wal *wal)
 {

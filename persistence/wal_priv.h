@@ -48,6 +48,7 @@ struct wal {
     struct wal_queue pending; /* frames that are not written */
     lsn_t position;          /* behind the last of them */
     uint64_t history_number;
+    uint32_t generation; /* to which the positions belong; history.generation is ahead of it during a reset */
     uint16_t db;             /* selected in the stream, or SEGMENT_DB_NONE */
     bool following;
     msec_t origin_ms;        /* wal_set_origin_time */

@@ -459,6 +459,7 @@ enum err wal_scan(struct wal *wal, struct wal_found *found)
     TRY(e);
     wal->position = s.position;
     wal->db = wal->written_db = s.db;
+    wal->generation = wal->history.generation;
     wal->history_number = wal->written_history = history_number(wal->history.replid);
     atomic_store(&wal->tail, s.position);
     atomic_store(&wal->written, s.position);

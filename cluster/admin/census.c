@@ -64,6 +64,19 @@ static msec_t timeout_of(const struct census_options *o)
     return o->timeout_ms != 0 ? o->timeout_ms : CENSUS_TIMEOUT_MS;
 }
 
+static bool is_known_copy(struct slice info)
+{
+    return info_text_is(info, "node_identity", "copy");
+}
+
+static enum err copy_refusal(const struct net_endpoint *copy)
+{
+    return err_set(ERR_INVALID,
+                   "%s has the node ID of another node, because its data directory is a copy. Stop it, empty that directory, and start it "
+                   "again",
+                   NET_ENDPOINT_TEXT(copy));
+}
+
 /* ---- The list of members ---- */
 
 static enum err list_cluster(const struct admin *a, const struct census_options *o, const struct net_call *seed, struct node_table *t)
@@ -100,6 +113,8 @@ static enum err list_members(const struct admin *a, const struct census_options 
     const struct slice info = bulk_of(seed, ASK_INFO);
 
     TRY(first_result(seed));
+    if (is_known_copy(info))
+        return copy_refusal(&seed->to);
     if (census_kind_of(info) == CENSUS_CLUSTER) {
         TRY(list_cluster(a, o, seed, t));
     } else if (census_kind_of(info) == CENSUS_GROUP) {
@@ -259,6 +274,21 @@ static bool is_same_node(const struct census *c, const struct census_node *known
     return (!candidate->answered || c->kind == CENSUS_GROUP) && census_node_is_at(known, &candidate->endpoint);
 }
 
+/* The node may not have found that out itself: it may be an older version, or both may have been cloned before they joined. */
+static enum err refuse_copies(const struct census *c, size_t members)
+{
+    for (const struct census_node *n = c->nodes + members; n < c->nodes + c->count; n++) {
+        bool is_copy = is_known_copy(census_info(n));
+
+        for (const struct census_node *other = c->nodes; other < n && n->answered && n->row.id[0] != '\0'; other++)
+            is_copy |= other->answered && strcmp(other->row.id, n->row.id) == 0 && !census_node_is_at(other, &n->endpoint) &&
+                       !is_process(other, census_info(n));
+        if (is_copy)
+            return copy_refusal(&n->endpoint);
+    }
+    return OK;
+}
+
 /* Removes the candidates that are members, or that were named twice. */
 static void merge_candidates(struct census *c, size_t members)
 {
@@ -296,6 +326,7 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
     for (size_t i = 0; i < o->candidate_count; i++)
         c->nodes[c->count++].endpoint = o->candidates[i];
     TRY(ask_all(a, o, c));
+    TRY(refuse_copies(c, t->count));
     merge_candidates(c, t->count);
     for (size_t i = 0; i < t->count; i++)
         if (t->rows[i].is_myself || is_process(&c->nodes[i], bulk_of(seed, ASK_INFO)))

@@ -49,7 +49,7 @@ struct census {
     char active_region[NODE_TABLE_REGION_SIZE], standby_region[NODE_TABLE_REGION_SIZE];
 };
 
-/* It fails only if no seed answers, or if the caller cancels it. */
+/* It fails only if no seed answers, if a candidate is a copy of another node, or if the caller cancels it. */
 enum err census_take(const struct admin *a, const struct census_options *options, struct census **out) WARN_UNUSED;
 void census_free(struct census *c);
 

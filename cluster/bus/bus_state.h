@@ -17,6 +17,15 @@ struct link_window {
     size_t bytes_before, bytes_after;
 };
 
+/* identity/admission.c: the process at the other end of a link. */
+struct link_identity {
+    bool is_capable;                /* it has shown CODEC_FEATURE_IDENTITY */
+    char node[CLUSTER_ID_SIZE + 1]; /* the known node that it claims to be, or "" */
+    uint64_t run;                   /* 0: it has sent no note on this link */
+    enum identity_verdict verdict;  /* on its last message */
+    bool has_sent_records;          /* see witness_recovery.h */
+};
+
 struct link {
     link_t id;
     struct node *node; /* outbound: always; inbound: once the sender is known */
@@ -31,6 +40,7 @@ struct link {
     msec_t asked;                  /* the first PING since the last PONG on it; 0: all are answered */
     unsigned unanswered;           /* outbound: PINGs and MEETs without their PONG, which come in order */
     struct link_window window;
+    struct link_identity identity;
     struct buf published;           /* while it connects: whole messages, sent when it is up */
     char peer_ip[CLUSTER_IP_SIZE];  /* inbound only */
     char local_ip[CLUSTER_IP_SIZE]; /* inbound only */

@@ -12,6 +12,7 @@
 #include "cluster/bus/dial.h"
 
 #include "cluster/bus/link.h"
+#include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 
@@ -74,7 +75,7 @@ void dial_tick(struct cluster *c, struct node *n)
 
     if (n->out != NULL && hangs(c, n->out) && (name_of(n) != NULL || cluster_is_group(c)))
         link_close(c, n->out);
-    if (n->out != NULL || n->bus_port == 0 || is_paused(c, n))
+    if (n->out != NULL || n->bus_port == 0 || is_paused(c, n) || !self_check_may_dial(c, n))
         return;
     if (cluster_is_group(c)) { /* the listed address is the only one */
         if (!node_is(n, NODE_NOADDR))

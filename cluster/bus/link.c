@@ -89,6 +89,13 @@ void link_close(struct cluster *c, struct link *l)
     link_forget(c, l);
 }
 
+void link_close_all(struct cluster *c)
+{
+    for (size_t i = 0; i < LINK_BUCKETS; i++)
+        while (c->bus->link_buckets[i] != NULL)
+            link_close(c, c->bus->link_buckets[i]);
+}
+
 void link_on_up(struct cluster *c, link_t id)
 {
     struct link *l = link_find(c, id);

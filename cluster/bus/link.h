@@ -16,6 +16,7 @@ void link_tie(struct cluster *c, struct link *l, struct node *n);
 
 /* Says CLOSE and forgets the link. */
 void link_close(struct cluster *c, struct link *l);
+void link_close_all(struct cluster *c);
 
 void link_on_up(struct cluster *c, link_t id);
 void link_on_failed(struct cluster *c, link_t id);

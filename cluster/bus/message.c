@@ -13,6 +13,7 @@
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/diagnosis.h"
 #include "cluster/failover/manual.h"
+#include "cluster/identity/admission.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
@@ -133,6 +134,7 @@ static unsigned write_extensions(struct cluster *c, const struct link *l, struct
         count++;
     }
     count += announce_write(announce_of(me), l->takes_ipv4 || (l->node != NULL && l->node->takes_ipv4), b);
+    count += admission_write(c, l, b);
     count += handshake_write_forgotten(c, b);
     codec_write_extension_shard_id(b, me->shard_id);
     return count;
@@ -353,6 +355,15 @@ void message_send_hello(struct cluster *c, link_t link, enum codec_type type, st
 
     begin(c, &b, type, CODEC_MFLAG_EXTENSIONS, NULL);
     codec_write_extension_bytes(&b, CODEC_EXT_GROUP, hello);
+    send_on(c, &(struct link){.id = link}, type, end(c, &b, 0, 1));
+}
+
+void message_send_identity(struct cluster *c, link_t link, enum codec_type type, const struct identity_note *note)
+{
+    struct buf b = {0};
+
+    begin(c, &b, type, CODEC_MFLAG_EXTENSIONS, NULL);
+    identity_note_write(note, &b);
     send_on(c, &(struct link){.id = link}, type, end(c, &b, 0, 1));
 }
 

@@ -48,6 +48,9 @@ bool message_send_region(struct cluster *c, const struct link *l, unsigned kind,
 /* A PING or PONG that carries only the hello of a group. The link is connected, and need not be one of link.h. */
 void message_send_hello(struct cluster *c, link_t link, enum codec_type type, struct slice hello);
 
+/* Likewise, with only an identity note. */
+void message_send_identity(struct cluster *c, link_t link, enum codec_type type, const struct identity_note *note);
+
 /* A message without body (AUTH_REQUEST, MFSTART). False if there is no link. */
 bool message_send_plain(struct cluster *c, struct node *to, enum codec_type type, unsigned mflags);
 

@@ -29,6 +29,7 @@
 #include "cluster/failover/resign.h"
 #include "cluster/failover/role.h"
 #include "cluster/failover/turn.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
@@ -118,7 +119,7 @@ static bool data_too_old(const struct cluster *c)
 
 bool election_is_barred(const struct cluster *c)
 {
-    return c->yielded || (node_is_standby(c->myself) && !region_has_bug(c, REGION_BUG_STANDBY_STANDS));
+    return c->yielded || identity_is_copy(c) || (node_is_standby(c->myself) && !region_has_bug(c, REGION_BUG_STANDBY_STANDS));
 }
 
 bool election_is_eligible(const struct cluster *c)

@@ -16,7 +16,10 @@ msec_t cluster_writes_until(const struct cluster *c);
 /* This node serves no keys and may have missed a failover, because it has just started or the majority does not hear it. */
 bool cluster_is_unheard(const struct cluster *c);
 
-/* This master has lost data that a replica may still have. It serves no keys and no replicas until that is settled (stepdown.h). */
+/*
+ * This master has lost data that a replica may still have (stepdown.h), or this node is a copy of another one (identity.h). It serves no
+ * keys and no replicas until that is settled.
+ */
 bool cluster_data_lost(const struct cluster *c);
 
 /* At the start, the data in place was not the copy that nodes.conf belongs to. False for a replica that still has a log to continue. */

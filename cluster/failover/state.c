@@ -12,6 +12,7 @@
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/resign.h"
 #include "cluster/failover/standing.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
@@ -134,7 +135,7 @@ bool cluster_is_unheard(const struct cluster *c)
 {
     const struct sync_record *record = quorum_record(c, c->myself);
 
-    if (resign_is_fenced(c) || c->yielded || (!c->ok && record != NULL && is_cut_off(c, record)))
+    if (resign_is_fenced(c) || c->yielded || !identity_may_act(c) || (!c->ok && record != NULL && is_cut_off(c, record)))
         return true;
     return !c->ok && (c->failover->ok_from == 0 || c->now < c->failover->ok_from || !state_is_heard(c) || cluster_data_lost(c));
 }
@@ -155,6 +156,8 @@ bool state_update(struct cluster *c)
     bool cut_off = record != NULL ? is_cut_off(c, record) : minority;
     bool ok = !cut_off && !c->yielded && !cluster_data_lost(c) && !resign_is_fenced(c) && (!c->config.require_full_coverage || covered(c));
 
+    if (identity_is_copy(c))
+        return set_state(c, false);
     if (node_is_standby(c->myself)) /* it only serves reads that may be stale, also while the active region is unreachable */
         return set_state(c, c->assigned_count > 0);
     if (c->failover->ok_from == 0)
@@ -169,5 +172,5 @@ bool state_update(struct cluster *c)
     }
     if (ok && master && record == NULL && c->failover->minority_time != 0 && c->now - c->failover->minority_time < rejoin_ms(c))
         return false;
-    return set_state(c, ok);
+    return set_state(c, ok && (!node_is_voter(c->myself) || identity_may_act(c)));
 }

@@ -16,6 +16,7 @@
 #include "cluster/failover/manual.h"
 #include "cluster/failover/resign.h"
 #include "cluster/failover/standing.h"
+#include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/region/standby.h"
@@ -196,7 +197,7 @@ bool cluster_found_other_copy(const struct cluster *c)
 
 bool cluster_data_lost(const struct cluster *c)
 {
-    return c->failover->stepdown.lost && node_is_voter(c->myself);
+    return identity_is_copy(c) || ((c->failover->stepdown.lost || c->identity->has_successor) && node_is_voter(c->myself));
 }
 
 bool stepdown_accept_loss(struct cluster *c)
@@ -205,6 +206,7 @@ bool stepdown_accept_loss(struct cluster *c)
         return false;
     action_log(c, LOG_WARNING, "Serving my slots with the data that is left (user request). Replicas will copy it.");
     action_add(c, CLUSTER_LOSS_ACCEPTED);
+    self_check_overrule(c);
     adopt_copy(c);
     return true;
 }
@@ -252,7 +254,7 @@ static void settle_loss(struct cluster *c)
 
         if (best != NULL && best->repl_offset > c->repl_offset && (all_reported || !awaits_report(c, c->myself->created)))
             ask(c, best, CODEC_MFLAG_FORCE_ACK, "has lost data");
-    } else if (replicas.down == 0 && (replicas.unreported == 0 || !awaits_report(c, s->all_up_at))) {
+    } else if (replicas.down == 0 && (replicas.unreported == 0 || !awaits_report(c, s->all_up_at)) && self_check_may_accept_loss(c)) {
         action_log(c, LOG_WARNING, "No replica has more data than this master. Serving my slots with the data that is left.");
         adopt_copy(c);
     }
@@ -272,6 +274,8 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
     } else if (s->lost) {
         if (!sync_is_active(c))
             settle_loss(c);
+    } else if (!identity_may_act(c)) {
+        ask(c, self_check_successor(c), CODEC_MFLAG_FORCE_ACK, "has lost the end of its log, which that replica has");
     } else if (node_is_voter(c->myself) && (s->leaving || (cluster_is_damaged(c) && (node_sickness(c->myself) & HEALTH_STALLED) == 0))) {
         if (c->failover->manual.end != 0)
             s->ask_at = c->now + (s->leaving ? 0 : AFTER_FAILURE_MS);

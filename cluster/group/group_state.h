@@ -45,7 +45,6 @@ struct group_core {
     enum group_kind kind; /* in nodes.conf */
     bool kind_loaded;
     bool has_data;
-    msec_t check_until; /* see identity.h; 0: the check is over */
 
     struct contact contacts[GROUP_PEERS_MAX]; /* the listed ones come first, in their order */
     unsigned contact_count;

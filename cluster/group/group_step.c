@@ -15,7 +15,6 @@
 #include "cluster/failover/diagnosis.h"
 #include "cluster/group/contact.h"
 #include "cluster/group/founding.h"
-#include "cluster/group/identity.h"
 #include "cluster/group/membership.h"
 #include "cluster/group/switchover.h"
 #include "cluster/group/waiting.h"
@@ -168,16 +167,19 @@ static bool record_is_new(const struct cluster *c)
     return group_record(c) != NULL && (group_record(c)->term != c->group->term || group_record(c)->serial != c->group->serial);
 }
 
+void group_on_new_id(struct cluster *c)
+{
+    buf_clear(&c->group->hello_bytes); /* so that the next hello has a new version */
+    c->group->review_due = true;
+}
+
 void group_run(struct cluster *c, enum cluster_event_type type)
 {
     struct group_core *g = c->group;
 
-    if (type == CLUSTER_EVENT_START)
-        identity_begin_check(c);
     if (type == CLUSTER_EVENT_START || type == CLUSTER_EVENT_CONFIG)
         read_list(c);
     if (g->review_due || type == CLUSTER_EVENT_TICK || record_is_new(c)) {
-        identity_review(c);
         if (g->kind == GROUP_KIND_NEW)
             founding_run(c);
         for (unsigned i = 0; i < g->contact_count; i++)

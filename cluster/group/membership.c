@@ -12,6 +12,7 @@
 #include "cluster/bus/link.h"
 #include "cluster/failover/role.h"
 #include "cluster/group/contact.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/slots.h"
 #include "cluster/sync/round.h"
@@ -89,7 +90,7 @@ static void review_contact(struct cluster *c, const struct contact *k)
     const struct contact *present = n != NULL ? contact_of(c, n) : NULL;
     char text[GROUP_ADDRESS_TEXT_SIZE];
 
-    if (n == c->myself && c->group->check_until != 0)
+    if (n == c->myself && c->identity->probe.link != CLUSTER_LINK_NONE) /* a restart must probe the same address again */
         return;
     if (k->state != CONTACT_SILENT && former != NULL && former != n) {
         action_log(c, LOG_NOTICE, "Node %s is no longer at %s, where another node answers", former->id,

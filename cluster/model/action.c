@@ -123,6 +123,7 @@ void action_persist(struct cluster *c, bool lazy)
     if (c->persist_sync) {
         c->saved_epoch = c->current_epoch;
         c->persist_deferred = false;
+        c->conf_version += c->is_confirmed;
     }
     c->print_conf(c, &text);
     a = action_add(c, CLUSTER_PERSIST);

@@ -69,6 +69,7 @@ enum {
     CODEC_EXT_HEALTH = 0x6363,     /* Cairn's own, for nodes with CODEC_FEATURE_HEALTH: a struct health_note */
     CODEC_EXT_PLACEMENT = 0x6365,  /* Cairn's own: struct codec_placement */
     CODEC_EXT_ELECTIONS = 0x6366,  /* Cairn's own: struct codec_elections */
+    CODEC_EXT_IDENTITY = 0x6369,   /* Cairn's own: struct identity_note */
 };
 
 /* What the sender of a message can do beyond Redis 7; the last byte of the message flags, which Redis leaves zero. Never renumber. */
@@ -77,7 +78,8 @@ enum codec_feature {
     CODEC_FEATURE_SUSPECT = 2, /* it knows SUSPECT */
     CODEC_FEATURE_HEALTH = 4,  /* it exchanges health notes; set only while health-timeout is on */
     CODEC_FEATURE_PLACEMENT = 8, /* it knows CODEC_EXT_PLACEMENT and CODEC_EXT_ELECTIONS, and votes in re-elections */
-    CODEC_FEATURES = CODEC_FEATURE_TURNS | CODEC_FEATURE_SUSPECT | CODEC_FEATURE_PLACEMENT,
+    CODEC_FEATURE_IDENTITY = 16, /* it knows CODEC_EXT_IDENTITY, and keeps a list of removed nodes */
+    CODEC_FEATURES = CODEC_FEATURE_TURNS | CODEC_FEATURE_SUSPECT | CODEC_FEATURE_PLACEMENT | CODEC_FEATURE_IDENTITY,
 };
 
 struct codec_header {
@@ -172,6 +174,7 @@ struct codec_extensions {
     struct codec_placement placement;
     struct health_note health;
     struct slice hello;  /* the body of CODEC_EXT_GROUP; borrowed */
+    struct slice identity; /* the body of CODEC_EXT_IDENTITY; borrowed */
     bool has_shard_id;
     char shard_id[CLUSTER_ID_SIZE + 1];
     char hostname[CLUSTER_NAME_SIZE];

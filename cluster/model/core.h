@@ -41,6 +41,7 @@ struct cluster {
     /* Owned, and never NULL. */
     struct bus_state *bus;
     struct failover_state *failover;
+    struct identity_state *identity;
     struct ownership_state *ownership;
     struct sync_core *sync;
     struct region_state *region;
@@ -74,6 +75,10 @@ struct cluster {
 
     uint64_t current_epoch; /* durable before any message tells of it */
     bool ok;                /* cluster_state */
+
+    /* Identity (docs/internals/identity.md). */
+    uint64_t conf_version; /* in nodes.conf; it grows with every synced PERSIST of a confirmed node */
+    bool is_confirmed;
 
     /* Regions (docs/internals/regions.md). */
     uint64_t generation;    /* 0: no region is active. Durable before any message carries it */

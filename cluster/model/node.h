@@ -7,6 +7,7 @@
 #define CAIRN_CLUSTER_MODEL_NODE_H
 
 #include "cluster/model/core.h"
+#include "cluster/model/identity_note.h"
 
 /* As in the header's and gossip's u16; never renumber. */
 enum node_flag {
@@ -123,6 +124,7 @@ struct node {
     struct node_holdings *holdings;   /* what it has announced; one allocation, freed with the node. NULL: nothing */
 
     struct health_contact health;
+    struct identity_contact identity;
     struct sync_contact sync;
 
     size_t index; /* in cluster.nodes */

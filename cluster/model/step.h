@@ -93,11 +93,28 @@ struct cluster_keys {
     void *context;
 };
 
+enum { CLUSTER_HISTORIES_MAX = 4 };
+
+/* The log as a start finds it. All zero if the driver does not track it. */
+struct cluster_found_log {
+    uint32_t generation; /* grows whenever the log is replaced, as by a full sync */
+    uint64_t end;
+    uint64_t histories[CLUSTER_HISTORIES_MAX]; /* the numbers of the newest replication IDs whose bytes end there, or 0 */
+};
+
+/* The log of a running node. The pair (generation, synced) never falls, and no crash takes it back. */
+struct cluster_log {
+    uint32_t generation;
+    uint64_t synced;
+    uint64_t history; /* the number of its replication ID */
+};
+
 struct cluster_options {
     uint64_t seed;           /* of all chance inside: ids, gossip draws; must differ between nodes */
     struct slice nodes_conf; /* what was last persisted; empty at the first start; read during cluster_new only */
     struct cluster_config config;
     struct cluster_keys keys;
+    struct cluster_found_log log;
     bool replication;      /* the driver obeys REPLICATE, PROMOTE, PAUSE, OFFSET_WANTED; false: this node stays a master */
     uint64_t copy_id;      /* of the data in place, below 2^63; it changes when data may have been lost (stepdown.h). 0: not tracked */
     bool no_history;       /* nothing was ever written to the data in place */
@@ -106,6 +123,7 @@ struct cluster_options {
     unsigned sync_bugs;    /* SYNC_BUG_* (sync.h): likewise */
     unsigned group_bugs;   /* GROUP_BUG_* (group.h): likewise */
     unsigned region_bugs;  /* REGION_BUG_* (region.h): likewise */
+    unsigned identity_bugs; /* IDENTITY_BUG_* (identity.h): likewise */
 };
 
 /* Faults that the simulator must find (tests/sim). Never set elsewhere. */
@@ -221,6 +239,8 @@ struct cluster_replication {
                          * and `offset` is the end: nothing is written before the pause ends */
     bool leaving;       /* master: it is about to stop, and hands over first */
     uint64_t probe;     /* replica: a new number asks whether the master is at its address now (cluster_probe_answered); 0: none */
+
+    struct cluster_log log; /* read in every report */
 
     /*
      * Health. These are read in every report. A proof is a test of the log, the store and the workers that took at most a quarter of

@@ -3,6 +3,7 @@
  */
 #include "cluster/sync/sync_driver.h"
 
+#include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/roster.h"
@@ -84,6 +85,7 @@ static const char *on_reset(struct cluster *c)
         return NULL;
     action_log(c, LOG_WARNING, "SYNCSET RESET user request accepted.");
     term_end(c, "the in-sync set is being reset");
+    self_check_overrule(c);
     c->sync->term.reset = true;
     c->sync->term.retry_at = 0;
     return NULL;
@@ -136,7 +138,7 @@ static void fill(const struct cluster *c, struct sync_view *v)
     v->promise = s->own->promise;
     v->member = sync_is_member(c);
     v->standby = node_is_standby(c->myself);
-    v->standing = s->term.phase == TERM_STANDING || s->term.may_be_copy; /* a copy would take over the link of its original */
+    v->standing = s->term.phase == TERM_STANDING || !identity_may_act(c); /* a copy would take over the link of its original */
     v->witnesses_reachable = round_reachable(c, &v->record);
     if (s->term.phase != TERM_HELD)
         return;

@@ -9,6 +9,7 @@
 
 #include "cluster/bus/message.h"
 #include "cluster/failover/failover_state.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/roster.h"
@@ -75,8 +76,7 @@ static uint64_t draw(struct cluster *c)
     return 1 + rng_below(&c->rng, UINT64_C(1) << 62);
 }
 
-/* The node is no member from then on (rule 11). */
-static void renew_copy(struct cluster *c)
+void sync_renew_copy(struct cluster *c)
 {
     c->sync->salt = draw(c);
     c->sync->view_due = true;
@@ -105,7 +105,7 @@ void sync_leave(struct cluster *c)
     sync_driver_say(c); /* held replies end with the term, and are not released as if the mode had been turned off */
     c->sync->own->known_at = c->now;
     c->sync->own = NULL;
-    renew_copy(c);
+    sync_renew_copy(c);
     sync_driver_say(c); /* the terms of the next set begin at 1 again */
 }
 
@@ -259,8 +259,8 @@ void sync_run(struct cluster *c)
         return;
     /* The record that is marked off may be half stored, and a later term may bring back the one before it. */
     if (sync_is_member(c) && !sync_has_bug(c, SYNC_BUG_NO_COPY_ID))
-        renew_copy(c);
-    if (c->config.sync_replication && c->replication && node_is_master(c->myself) && !c->failover->stepdown.lost) {
+        sync_renew_copy(c);
+    if (c->config.sync_replication && c->replication && node_is_master(c->myself) && !c->failover->stepdown.lost && identity_may_act(c)) {
         create(c);
         roster_run(c);
     }

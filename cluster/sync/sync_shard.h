@@ -64,6 +64,9 @@ void sync_stand_down(struct cluster *c, const char *reason);
 /* This node leaves its set. It keeps promise and record as a witness does. */
 void sync_leave(struct cluster *c);
 
+/* Takes a new copy id, so the node is no member from then on (rule 11). */
+void sync_renew_copy(struct cluster *c);
+
 /* A record from this replica's master, or NULL if that has none. Returns NULL if the replica may take its data, or else the reason. */
 const char *sync_adopt(struct cluster *c, const struct sync_record *record);
 

@@ -32,7 +32,6 @@ struct own_term {
     msec_t refused_at;        /* standing: when a witness first refused; 0: none has */
     msec_t retry_at;          /* no candidacy before this time */
     msec_t yield_until;       /* another node is taking over: no candidacy before this time, unless an operator asks */
-    bool may_be_copy;         /* in a group: this node does not know yet whether another process has its id */
     bool reset;               /* SYNCSET RESET is waiting for the lease */
     bool turned_off;          /* the last term that this node held has ended with a stored record that is marked off */
 

@@ -19,6 +19,7 @@
 #include "cluster/failover/election.h"
 #include "cluster/failover/resign.h"
 #include "cluster/failover/stepdown.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/roster.h"
@@ -123,7 +124,7 @@ static bool wants_term(const struct cluster *c)
         return false;
     if (c->sync->term.reset)
         return true;
-    if (!sync_is_electable(c, c->myself))
+    if (!sync_is_electable(c, c->myself) || !identity_may_act(c))
         return false;
     return node_is_master(c->myself) ? !term_is_yielding(c) && !resign_is_fenced(c) : election_is_won(c);
 }

@@ -12,6 +12,7 @@
 #include "base/num.h"
 #include "cluster/bus/message.h"
 #include "cluster/failover/diagnosis.h"
+#include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/round.h"
@@ -228,7 +229,8 @@ void witness_on_request(struct cluster *c, struct node *sender, struct link *l, 
 
     if (request->record.term == 0 || (c->yielded && h->type == CODEC_SYNC_ASK && request->term != 0))
         return;
-    if ((h->type == CODEC_SYNC_STORE || request->term != 0) && diagnosis_skips_record(c, &request->record))
+    if ((h->type == CODEC_SYNC_STORE || request->term != 0) &&
+        (diagnosis_skips_record(c, &request->record) || !witness_recovery_allows(c, &request->record)))
         return;
     if (h->type == CODEC_SYNC_STORE)
         answer.verdict = on_store(c, sender, &request->record);

@@ -128,7 +128,7 @@ static void record_slots(struct cluster_service *s, const struct cluster_map *ma
 
 static void update_replication(struct cluster_service *s, const struct cluster_map *map)
 {
-    struct repl_cluster_view view = {.data_lost = cluster_data_lost(s->core)};
+    struct repl_cluster_view view = {.data_lost = cluster_data_lost(s->core), .identity = identity_status(s->core)};
     struct set_slot_figures figures = {0};
 
     memcpy(view.node_id, cluster_my_id(s->core), sizeof view.node_id);

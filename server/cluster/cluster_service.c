@@ -22,6 +22,7 @@
 #include "engine/set/txn/recall.h"
 #include "engine/set/txn/txn.h"
 #include "persistence/wal.h"
+#include "persistence/wal_progress.h"
 #include "server/client/clients.h"
 #include "server/cluster/bus_settings.h"
 #include "server/cluster/cluster_health.h"
@@ -171,7 +172,10 @@ static void report_data(struct cluster_service *s)
         report_arriving(s);
     }
     do {
+        const struct wal_progress log = wal_progress(node_wal(s->node));
+
         repl_report(s->repl, &r);
+        r.log = (struct cluster_log){.generation = log.generation, .synced = log.durable, .history = log.history};
         cluster_health_report(s, &r);
         s->promise_rose = false;
         r.paused = r.master == NULL && s->held && write_hold_active(s->hold) && repl_sync_is_settled(s->repl);

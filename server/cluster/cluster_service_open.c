@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "cluster/identity/identity.h"
 #include "engine/set/set.h"
 #include "engine/set/slot/journal.h"
 #include "persistence/atomic_file.h"
@@ -118,6 +119,20 @@ static uint64_t count_keys(void *context, slot_t slot)
     return keys;
 }
 
+/* A start after a power cut begins a new history, so a replica that is ahead may still have the replication ID of an ancestor. */
+static struct cluster_found_log found_log(struct wal *wal)
+{
+    struct cluster_found_log log = {.end = wal_tail(wal)};
+    struct history h;
+
+    wal_history(wal, &h);
+    log.generation = h.generation;
+    log.histories[0] = history_number(h.replid);
+    for (unsigned i = 0; i < h.ancestors_count && i + 1 < CLUSTER_HISTORIES_MAX && h.ancestors[i].end == log.end; i++)
+        log.histories[i + 1] = history_number(h.ancestors[i].replid);
+    return log;
+}
+
 static enum err core_open(struct cluster_service *s, const struct cluster_service_options *options)
 {
     struct cluster_options core = {.config = options->config, .has_data = options->has_data, .replication = s->repl != NULL};
@@ -128,6 +143,7 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
     if (node_is_cluster(s->node)) /* the slots of a group never move */
         core.keys = (struct cluster_keys){count_keys, s};
     core.copy_id = control_get(wal_control(node_wal(s->node))).copy_id;
+    core.log = found_log(node_wal(s->node));
     /* An import is not logged. */
     core.no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0 && !options->has_data;
     if (s->repl != NULL)
@@ -223,7 +239,8 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
     s->drop = slot_drop_new(&(struct slot_drop_options){
         .set = node_set(s->node), .journal = node_journal(s->node), .dropped = on_dropped, .forbidden = is_replica, .context = s});
     s->hold = write_hold_new(s->node, cluster_service_on_held, s);
-    if (cluster_data_lost(s->core) && node_is_cluster(s->node)) /* in a group, the core says what it waits for */
+    /* In a group and in a copy, the core says what it waits for. */
+    if (cluster_data_lost(s->core) && node_is_cluster(s->node) && identity_status(s->core) != IDENTITY_STATUS_COPY)
         log_event(LOG_WARNING,
                   "data_lost: the data in %s does not match the cluster configuration in %s. This master serves no keys "
                   "until a replica has taken over. To serve the remaining data instead, send it CLUSTER FAILOVER TAKEOVER",

@@ -11,6 +11,7 @@
 #include "server/node/node.h"
 #include "server/repair/repair.h"
 #include "server/replication/repl.h"
+#include "server/replication/state/repl_copy_state.h"
 #include "server/replication/state/repl_holdings.h"
 
 enum { UNAVAILABLE = 503 };
@@ -56,6 +57,8 @@ static const char *why_not_ready(struct node *n)
         return "loading";
     if (clients_are_fenced(node_clients(n)))
         return "fenced";
+    if (repl_identity(node_replication(n)) == IDENTITY_STATUS_COPY)
+        return "copy of another node";
     if (waits_for_group(n))
         return "waiting for the group";
     if (node_health_is_stalled(n)) /* no lock may be taken now, and a master without a successor serves what it can */

@@ -49,7 +49,7 @@ LAYERS: dict[str, list[str]] = {
     "persistence": [".", "rdb", "encrypted", "s3"],
 
     # Elections, claims and terms depend on each other by design.
-    "cluster": ["model", "bus failover group ownership placement region sync", "plan", "admin", "check"],
+    "cluster": ["model", "bus failover group identity ownership placement region sync", "plan", "admin", "check"],
 
     "server/script": ["vm/core", "vm/legacy", "vm"],
 

@@ -294,6 +294,8 @@ enum err repl_serve_psync(struct repl *r, struct call *c)
         return reply_error(c, "NOMASTERLINK Can't SYNC while not connected with my master");
     if (repl_data_lost(r))
         return reply_error(c, REPL_DATA_LOST);
+    if (repl_identity(r) != IDENTITY_STATUS_OK && !node_is_replica(r->node)) /* the replica may have writes that this directory lacks */
+        return reply_error(c, "LOADING This master is checking with the other nodes that its data is current");
     if (atomic_load(&r->role.failover_state) == FAILOVER_RUNS)
         return reply_error(c, "NOMASTERLINK Can't SYNC while failing over");
     if (!plain_sync && !num_parse_i64(c->argv[2], &offset))

@@ -31,6 +31,7 @@ struct repl_copy {
     /* Any thread */
     atomic_bool started_empty; /* for INFO: as the control file had it at the start, or this process began as a master without data */
     atomic_bool data_lost;     /* as in `cluster`, for commands to read without a lock */
+    atomic_uint identity;      /* likewise */
 };
 
 void repl_copy_open(struct repl *r)
@@ -202,6 +203,11 @@ bool repl_data_lost(const struct repl *r)
     return r != NULL && atomic_load_explicit(&r->copy->data_lost, memory_order_relaxed);
 }
 
+enum identity_status repl_identity(const struct repl *r)
+{
+    return r != NULL ? (enum identity_status)atomic_load(&r->copy->identity) : IDENTITY_STATUS_OK;
+}
+
 /* Every read on a replica asks this, so the verdict and its lock are needed only if a change is missing. */
 bool repl_is_incomplete(struct repl *r)
 {
@@ -227,8 +233,10 @@ void repl_copy_info(struct repl *r, const struct history *h, lsn_t tail, struct 
     REPL_LINE(out, "data_loss_detected:%d", repl_data_lost(r) || repl_verdict(r).keeps_data);
     REPL_LINE(out, "directory_id:%llu", (unsigned long long)state.directory_id);
     pthread_mutex_lock(&r->link.lock);
-    if (r->copy->cluster.node_id[0] != '\0')
+    if (r->copy->cluster.node_id[0] != '\0') {
         REPL_LINE(out, "node_id:%s", r->copy->cluster.node_id);
+        REPL_LINE(out, "node_identity:%s", identity_status_name(r->copy->cluster.identity));
+    }
     pthread_mutex_unlock(&r->link.lock);
 }
 
@@ -239,6 +247,7 @@ void repl_set_cluster_view(struct repl *r, const struct repl_cluster_view *view)
     pthread_mutex_lock(&r->link.lock);
     r->copy->cluster = *view;
     atomic_store(&r->copy->data_lost, view->data_lost);
+    atomic_store(&r->copy->identity, view->identity);
     pthread_mutex_unlock(&r->link.lock);
 }
 

@@ -17,6 +17,7 @@
 #include "cluster/cluster.h"
 #include "engine/store/damage.h"
 #include "server/node/commit_gate.h"
+#include "server/replication/state/repl_copy_state.h"
 #include "server/replication/state/repl_users.h"
 #include "server/replication/sync/repl_sync_priv.h"
 #include "server/replication/wire/repl_wire.h"
@@ -99,6 +100,19 @@ static enum err send_announcement(struct repl_wire *w, const struct sync_view *v
     return e;
 }
 
+/* The check after a start usually takes one round trip on the bus, and a failed handshake would be repeated only a second later. */
+static enum err await_identity(struct repl *r)
+{
+    enum { POLL_MS = 10, WAIT_MS = 300 };
+
+    for (msec_t waited_ms = 0; repl_identity(r) == IDENTITY_STATUS_CHECKING; waited_ms += POLL_MS) {
+        if (waited_ms >= WAIT_MS)
+            return err_set(ERR_AGAIN, "this node has just started, and waits for its master to answer on the cluster bus");
+        clock_nap_ms(POLL_MS);
+    }
+    return OK;
+}
+
 enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history *master)
 {
     struct repl_sync *s = w->repl->sync;
@@ -111,6 +125,7 @@ enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history 
         return OK;
     if (s->pair != NULL)
         TRY(repl_pair_identify(s->pair));
+    TRY(await_identity(s->repl));
     before = view_of(s);
     if (before.standing)
         return err_set(ERR_AGAIN, "this node is standing for election");

@@ -1,6 +1,7 @@
 /*
  * lab.c - the bench.
  */
+#include "cluster/identity/identity_state.h"
 #include "lab.h"
 
 #include <stdio.h>
@@ -58,6 +59,10 @@ void lab_step(struct lab *l, const struct cluster_event *event)
 
 void lab_ticks(struct lab *l, msec_t ms)
 {
+    const link_t probe = l->core->identity->probe.link;
+
+    if (probe != CLUSTER_LINK_NONE) /* nothing listens at the address that a restarted core has saved */
+        lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_FAILED, .link = probe});
     for (msec_t end = l->now + ms; l->now < end;) {
         l->now += CLUSTER_TICK_MS;
         lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_TICK});

@@ -1,0 +1,236 @@
+/*
+ * admission.c - one process for each node ID (rules 1 to 3).
+ *
+ * (1) A process that is not admitted changes nothing here: no address, claim, vote, record or lease.
+ * (2) A process is called a duplicate only after the admitted one has repeated its run, which proves that both were running at once.
+ * (3) A node that restarts at its address, or whose links were closed, is admitted with its first message.
+ */
+#include "cluster/identity/admission.h"
+
+#include "cluster/bus/link.h"
+#include "cluster/bus/message.h"
+#include "cluster/failover/election.h"
+#include "cluster/failover/failover_state.h"
+#include "cluster/identity/self_check.h"
+#include "cluster/identity/witness_recovery.h"
+#include "cluster/model/action.h"
+#include "cluster/sync/sync_role.h"
+#include "cluster/sync/sync_shard.h"
+
+static bool has_flag(const struct identity_note *note, enum identity_flag flag)
+{
+    return (note->flags & flag) != 0;
+}
+
+/* ---- The verdict ---- */
+
+static bool leads_to_admitted(const struct link *l)
+{
+    return l != NULL && l->identity.run != 0 && l->identity.run == l->node->identity.note.run;
+}
+
+static bool may_be_running(const struct cluster *c, const struct node *n)
+{
+    const struct link *const links[] = {n->in, n->out};
+
+    for (size_t i = 0; i < sizeof links / sizeof *links && !node_is(n, NODE_NOADDR); i++)
+        if (leads_to_admitted(links[i]) && c->now - links[i]->data_received <= c->config.node_timeout_ms)
+            return true;
+    return false;
+}
+
+/* Two processes cannot have one address. The announced one alone proves nothing, because a clone may have the same configuration file. */
+static bool has_same_address(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h)
+{
+    if (!link_is_inbound(l))
+        return l->node == n;
+    if (h->bus_port != n->bus_port || (n->in != NULL && strcmp(n->in->peer_ip, l->peer_ip) != 0))
+        return false;
+    return cluster_is_group(c) ? n->in != NULL : strcmp(h->ip[0] != '\0' ? h->ip : l->peer_ip, n->ip) == 0;
+}
+
+/* All peers put two processes that start together into the same order. */
+static bool outranks(const struct identity_note *a, const struct identity_note *b)
+{
+    const int by_watermark = watermark_compare(&a->own, &b->own);
+
+    if (has_flag(a, IDENTITY_CONFIRMED) || has_flag(b, IDENTITY_CONFIRMED))
+        return !has_flag(b, IDENTITY_CONFIRMED);
+    if (by_watermark != 0)
+        return by_watermark > 0;
+    return has_flag(a, IDENTITY_CHECKED) != has_flag(b, IDENTITY_CHECKED) ? has_flag(a, IDENTITY_CHECKED) : a->run > b->run;
+}
+
+/* Rule 3. Any other node that was rolled back is admitted, so that it can hand over or catch up at once. */
+static bool is_outdated(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
+{
+    if (note->own.version == 0 || note->own.version >= n->identity.highest.version || identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
+        return false;
+    if (has_flag(note, IDENTITY_CONFIRMED))
+        return true;
+    return node_is_voter(n) && !cluster_is_group(c) &&
+           (h->master[0] != '\0' || h->config_epoch < n->config_epoch || memcmp(h->slots, n->slots, SLOT_BYTES) != 0);
+}
+
+static enum identity_verdict judge(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
+                                   const struct identity_note *note)
+{
+    const struct identity_note *admitted = &n->identity.note;
+
+    if (l->identity.run != 0 && l->identity.run == admitted->run)
+        return IDENTITY_ADMITTED;
+    if (l->identity.run != 0 && note->run == 0) /* only a note can admit a process that has been refused or replaced */
+        return IDENTITY_UNDECIDED;
+    if (may_be_running(c, n) && !has_same_address(c, n, l, h) && !outranks(note, admitted) &&
+        !identity_has_bug(c, IDENTITY_BUG_RIVAL_ADMITTED))
+        return note->run != 0 && admitted->rival_echo == note->run ? IDENTITY_DUPLICATE : IDENTITY_UNDECIDED;
+    return is_outdated(c, n, h, note) ? IDENTITY_OUTDATED : IDENTITY_ADMITTED;
+}
+
+/* ---- Its consequences ---- */
+
+static void refuse(struct cluster *c, struct link *l, struct node *n, const struct codec_header *h)
+{
+    const uint64_t run = l->identity.run;
+
+    if (run != 0 && run != n->identity.rival)
+        action_log(c, LOG_WARNING, "Ignoring a process with the ID of node %s, from %s with port %u, because %s", n->id,
+                   link_is_inbound(l) ? l->peer_ip : node_host(c, l->node), h->port,
+                   l->identity.verdict == IDENTITY_OUTDATED ? "its directory is an old copy" : "that node is still connected");
+    if (run != 0)
+        n->identity.rival = run;
+    if (!link_is_inbound(l)) {
+        link_close(c, l);
+    } else if (h->type == CODEC_PING || h->type == CODEC_MEET) {
+        message_send_ping(c, l, CODEC_PONG);
+        if (l->identity.verdict == IDENTITY_UNDECIDED && leads_to_admitted(n->out) && n->out->unanswered == 0)
+            message_send_ping(c, n->out, CODEC_PING);
+    }
+}
+
+static void admit(struct cluster *c, struct node *n, const struct identity_note *note)
+{
+    struct identity_contact *k = &n->identity;
+    const bool is_new = note->run != k->note.run;
+
+    if (is_new && leads_to_admitted(n->out))
+        link_close(c, n->out);
+    if (has_flag(note, IDENTITY_CONFIRMED) && watermark_compare(&note->own, &k->highest) > 0) {
+        k->highest = note->own;
+        k->is_unsaved = true;
+        if (is_new || !has_flag(&k->note, IDENTITY_CONFIRMED))
+            cluster_changed(c);
+    }
+    if (is_new || has_flag(note, IDENTITY_CONFIRMED) || !has_flag(&k->note, IDENTITY_CONFIRMED)) /* the two links are not in step */
+        k->note = *note;
+    if (k->rival == note->run)
+        k->rival = 0;
+}
+
+/* A process that takes another for this node remembers that one's watermark. */
+static bool is_about_me(const struct cluster *c, const struct identity_note *note)
+{
+    return note->addressee == identity_note_addressee(c->myself->id) &&
+           (note->verdict == IDENTITY_ADMITTED || note->verdict == IDENTITY_OUTDATED);
+}
+
+/* Returns whether the peer has refused this process. Closing the link makes the next tick ask again. */
+static bool read_answer(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note)
+{
+    struct node *n = l->node;
+
+    if (note->verdict == IDENTITY_ADMITTED)
+        witness_recovery_on_answer(c, n, h, note);
+    else
+        link_close(c, l);
+    self_check_on_answer(c, n, note->verdict);
+    return note->verdict != IDENTITY_ADMITTED;
+}
+
+bool admission_takes_message(struct cluster *c, struct link *l, struct node *sender, const struct codec_header *h,
+                             const struct identity_note *note)
+{
+    if (cluster_features(c) == 0 || (!link_is_inbound(l) && l->node != sender && !node_is(l->node, NODE_HANDSHAKE)))
+        return false; /* dial.c handles an answer from the wrong node */
+    memcpy(l->identity.node, sender->id, sizeof l->identity.node);
+    if (note->run != 0)
+        l->identity.run = note->run;
+    if (l->identity.is_capable) /* even if it is refused now, the next link to it begins with a note */
+        sender->features |= CODEC_FEATURE_IDENTITY;
+    l->identity.verdict = judge(c, sender, l, h, note);
+    if (l->identity.verdict != IDENTITY_ADMITTED) {
+        refuse(c, l, sender, h);
+        return true;
+    }
+    if (note->run != 0)
+        admit(c, sender, note);
+    else if (!l->identity.is_capable) /* it may have been downgraded */
+        sender->identity = (struct identity_contact){.answered_at = sender->identity.answered_at, .has_sent_records = true};
+    if (is_about_me(c, note))
+        self_check_compare(c, sender, &note->remembered);
+    if (h->type == CODEC_PING && has_flag(note, IDENTITY_WANTS_RECORDS))
+        witness_recovery_send(c, l, sender);
+    return h->type == CODEC_PONG && l == sender->out && read_answer(c, l, h, note);
+}
+
+bool admission_takes_probe(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note)
+{
+    struct identity_note answer;
+
+    if (h->type != CODEC_PING || !has_flag(note, IDENTITY_PROBE))
+        return false;
+    answer = self_check_note(c);
+    message_send_identity(c, l->id, CODEC_PONG, &answer);
+    return true;
+}
+
+/* ---- This node's notes ---- */
+
+static bool could_take_over(const struct cluster *c)
+{
+    if (election_is_barred(c))
+        return false;
+    return sync_is_active(c) ? sync_role_may_take_over(c) : !c->config.replica_no_failover && !cluster_is_damaged(c);
+}
+
+static void address_note(const struct cluster *c, const struct node *to, struct identity_note *note)
+{
+    const struct identity_state *s = c->identity;
+
+    note->addressee = identity_note_addressee(to->id);
+    note->remembered = to->identity.highest;
+    note->rival = to->identity.rival;
+    if (s->probe.link == CLUSTER_LINK_NONE) /* or this process and its rival could both give up */
+        note->rival_echo = to->identity.note.rival;
+    if (s->is_recovering && !to->identity.has_sent_records)
+        note->flags |= IDENTITY_WANTS_RECORDS;
+    if (to == c->myself->master && could_take_over(c)) {
+        note->history = s->log.history;
+        note->log_end = s->log_end;
+    }
+}
+
+unsigned admission_write(const struct cluster *c, const struct link *l, struct buf *message)
+{
+    const struct node *to = l->node != NULL ? l->node : node_find(c, l->identity.node);
+    struct identity_note note = self_check_note(c);
+
+    if (cluster_features(c) == 0 || !(l->identity.is_capable || (to != NULL && identity_is_tracked(to))))
+        return 0;
+    note.verdict = l->identity.verdict;
+    if (l->identity.has_sent_records)
+        note.flags |= IDENTITY_SENT_RECORDS;
+    if (to != NULL)
+        address_note(c, to, &note);
+    identity_note_write(&note, message);
+    return 1;
+}
+
+/* A watermark grows with every write, so it is not worth a save of its own until the process is gone. */
+void admission_tick(struct cluster *c, struct node *n)
+{
+    if (!n->identity.is_unsaved || may_be_running(c, n))
+        return;
+    n->identity.is_unsaved = false;
+    cluster_changed(c);
+}

@@ -1,0 +1,32 @@
+/*
+ * identity.h - whether this process may speak for its node ID (docs/internals/identity.md). These are the driver's questions.
+ */
+#ifndef CAIRN_CLUSTER_IDENTITY_IDENTITY_H
+#define CAIRN_CLUSTER_IDENTITY_IDENTITY_H
+
+struct cluster;
+
+/* Faults that the simulator must find. Never set elsewhere. */
+enum {
+    IDENTITY_BUG_RIVAL_ADMITTED = 1 << 0,    /* peers listen to any process that has a node's ID */
+    IDENTITY_BUG_WATERMARK_IGNORED = 1 << 1, /* a node does not compare its directory with what its peers remember */
+    IDENTITY_BUG_REPLICA_IGNORED = 1 << 2,   /* a master resumes although a replica has more of its log */
+};
+
+enum identity_status {
+    IDENTITY_STATUS_OK,
+    IDENTITY_STATUS_CHECKING,    /* it has just started, and is asking its peers */
+    IDENTITY_STATUS_ROLLED_BACK, /* its directory is an old copy, and it has not caught up yet */
+    IDENTITY_STATUS_COPY,        /* another process has its node ID, so it stays out of the cluster until an operator decides */
+};
+
+enum identity_status identity_status(const struct cluster *c);
+
+/* As INFO shows it. */
+const char *identity_status_name(enum identity_status status);
+
+#define IDENTITY_COPY_ADVICE                                                                                                               \
+    "This node's directory is a copy of another node's. Send CLUSTER RESET HARD to delete its data and make it a new node. If the "        \
+    "other node is gone for good, send CLUSTER FAILOVER TAKEOVER to take its place"
+
+#endif

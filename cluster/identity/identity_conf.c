@@ -1,0 +1,73 @@
+/*
+ * identity_conf.c - all values are numbers, so Redis and older versions skip them.
+ *
+ *     confVersion N [isCopy 1] [recovering 1] [seen-ID-GENERATION-POSITION VERSION]...
+ */
+#include "cluster/identity/identity_conf.h"
+
+#include "base/num.h"
+
+#define SEEN "seen-"
+
+/* Without printf, because every vote prints the whole file. */
+static void print_number(char separator, uint64_t number, struct buf *out)
+{
+    char digits[NUM_TEXT_MAX];
+
+    buf_append_byte(out, (uint8_t)separator);
+    buf_append(out, digits, num_format_u64(digits, number));
+}
+
+void identity_conf_print(const struct cluster *c, struct buf *out)
+{
+    if (c->conf_version != 0)
+        buf_append_format(out, " confVersion %llu", (unsigned long long)c->conf_version);
+    if (c->identity->is_copy)
+        buf_append_str(out, " isCopy 1");
+    if (c->identity->is_recovering)
+        buf_append_str(out, " recovering 1");
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct watermark *w = &c->nodes[i]->identity.highest;
+
+        if (w->version == 0)
+            continue;
+        buf_append_str(out, " " SEEN);
+        buf_append_str(out, c->nodes[i]->id);
+        print_number('-', w->log_generation, out);
+        print_number('-', w->log_position, out);
+        print_number(' ', w->version, out);
+    }
+}
+
+static bool load_watermark(struct cluster *c, struct slice name, uint64_t version)
+{
+    const size_t id_at = strlen(SEEN), numbers_at = id_at + CLUSTER_ID_SIZE + 1;
+    const uint8_t *numbers, *dash;
+    uint64_t generation, position;
+    struct node *n;
+
+    if (name.size <= numbers_at || memcmp(name.data, SEEN, id_at) != 0 || version > WATERMARK_VERSION_MAX)
+        return false;
+    n = node_find_slice(c, slice_of(name.data + id_at, CLUSTER_ID_SIZE));
+    numbers = name.data + numbers_at;
+    dash = memchr(numbers, '-', name.size - numbers_at);
+    if (n == NULL || dash == NULL || !num_parse_u64(slice_of(numbers, (size_t)(dash - numbers)), &generation) || generation > UINT32_MAX ||
+        !num_parse_u64(slice_of(dash + 1, (size_t)(name.data + name.size - dash - 1)), &position))
+        return false;
+    n->identity.highest = (struct watermark){version, (uint32_t)generation, position};
+    n->extensions = n->takes_ipv4 = true; /* it runs Cairn, so the first PING can carry a note */
+    return true;
+}
+
+bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
+{
+    if (slice_equal(name, SLICE_LITERAL("confVersion")))
+        c->conf_version = value <= WATERMARK_VERSION_MAX ? value : 0;
+    else if (slice_equal(name, SLICE_LITERAL("isCopy")))
+        c->identity->is_copy = value != 0 && !cluster_is_group(c);
+    else if (slice_equal(name, SLICE_LITERAL("recovering")))
+        c->identity->is_recovering = value != 0;
+    else
+        return load_watermark(c, name, value);
+    return true;
+}

@@ -1,0 +1,67 @@
+/*
+ * identity_state.h - this node's own identity, c->identity. Comments in this folder cite docs/internals/identity.md as "rule 5".
+ */
+#ifndef CAIRN_CLUSTER_IDENTITY_IDENTITY_STATE_H
+#define CAIRN_CLUSTER_IDENTITY_IDENTITY_STATE_H
+
+#include "cluster/bus/bus_state.h"
+#include "cluster/identity/identity.h"
+
+/* A connection to the address that this node had when nodes.conf was saved. */
+struct address_probe {
+    char host[CLUSTER_NAME_SIZE];
+    uint16_t bus_port;
+    link_t link;       /* CLUSTER_LINK_NONE: the probe is over */
+    bool found_myself; /* this process has answered there */
+};
+
+struct identity_state {
+    unsigned bugs;
+    struct rng rng;
+    uint64_t run;
+
+    /* In nodes.conf, with c->conf_version. */
+    bool is_copy;
+    bool is_recovering; /* it has forgotten promises, and some peer has not sent its records yet */
+
+    uint64_t recovery_run; /* the run in which the last recovery began */
+
+    struct cluster_log log; /* as last reported */
+    uint64_t log_end;
+
+    /* The check. It ends first, and c->is_confirmed follows when enough peers have answered. */
+    bool is_checking;
+    bool is_rolled_back;
+    struct watermark found;                    /* of the directory, when the check began */
+    uint64_t histories[CLUSTER_HISTORIES_MAX]; /* that ended with the log then */
+    uint64_t version_heard;                    /* the greatest that a peer remembers of this node */
+    msec_t began, quorum_at, handover_at;      /* the last two are 0 until then */
+    bool has_successor;                        /* a replica has more of this master's log */
+    struct address_probe probe;
+
+    enum identity_status reported;
+};
+
+static inline bool identity_has_bug(const struct cluster *c, unsigned bug)
+{
+    return (c->identity->bugs & bug) != 0;
+}
+
+static inline bool identity_is_copy(const struct cluster *c)
+{
+    return c->identity->is_copy;
+}
+
+/* Whether this node may serve as a master, stand for a term, and replicate as a member. */
+static inline bool identity_may_act(const struct cluster *c)
+{
+    return !c->identity->is_checking && !c->identity->is_copy;
+}
+
+/* Whether n is known to exchange identity notes, also before it has been heard since the start. */
+static inline bool identity_is_tracked(const struct node *n)
+{
+    return n->identity.highest.version != 0 || node_has(n, CODEC_FEATURE_IDENTITY);
+}
+
+#endif

@@ -1,0 +1,480 @@
+/*
+ * self_check.c - the check that follows every start (rules 4 to 9).
+ *
+ *                    the probe is over, and                  a quorum has admitted it,
+ *                    its shard has answered                  and its data is current
+ *      checking ------------------------------> checked ------------------------------> confirmed
+ *          ^                                                                                |
+ *          +--------------------------------------------------------------------------------+
+ *                                     a peer remembers a greater watermark
+ *
+ * In any state, the node gives up its ID when it learns that another process has the better right to it.
+ *
+ * (1) The version of nodes.conf stands still until the node is confirmed, so a restart cannot hide a rollback.
+ * (2) A peer's verdict comes in its first PONG, and so before any vote, promise or lease of that peer.
+ * (3) Nothing here deletes data.
+ */
+#include "cluster/identity/self_check.h"
+
+#include <stdio.h>
+
+#include "cluster/bus/link.h"
+#include "cluster/bus/message.h"
+#include "cluster/failover/failover_state.h"
+#include "cluster/failover/stepdown.h"
+#include "cluster/group/group_step.h"
+#include "cluster/identity/witness_recovery.h"
+#include "cluster/model/action.h"
+#include "cluster/region/region.h"
+#include "cluster/sync/sync_shard.h"
+#include "cluster/sync/term.h"
+
+enum {
+    SILENCE_MS = 2000,      /* how long the check waits for a silent address or node */
+    HANDOVER_MIN_MS = 5000, /* how long a replica is asked to take over, if the node timeout is shorter */
+    HANDOVER_END_MS = 5000, /* the replica then gives up its last attempt */
+    VERSIONS_PER_MS = 1 << 10,
+};
+
+/* ---- The state ---- */
+
+enum identity_status identity_status(const struct cluster *c)
+{
+    const struct identity_state *s = c->identity;
+
+    if (s->is_copy)
+        return IDENTITY_STATUS_COPY;
+    return s->is_rolled_back ? IDENTITY_STATUS_ROLLED_BACK : s->is_checking ? IDENTITY_STATUS_CHECKING : IDENTITY_STATUS_OK;
+}
+
+const char *identity_status_name(enum identity_status status)
+{
+    static const char *const names[] = {[IDENTITY_STATUS_OK] = "ok",
+                                        [IDENTITY_STATUS_CHECKING] = "checking",
+                                        [IDENTITY_STATUS_ROLLED_BACK] = "rolled_back",
+                                        [IDENTITY_STATUS_COPY] = "copy"};
+
+    return names[status];
+}
+
+static struct watermark own_watermark(const struct cluster *c)
+{
+    const struct identity_state *s = c->identity;
+
+    return c->is_confirmed ? (struct watermark){c->conf_version, s->log.generation, s->log.synced} : s->found;
+}
+
+struct identity_note self_check_note(const struct cluster *c)
+{
+    return (struct identity_note){
+        .run = c->identity->run,
+        .flags = (c->identity->is_checking ? 0 : IDENTITY_CHECKED) | (c->is_confirmed ? IDENTITY_CONFIRMED : 0),
+        .own = own_watermark(c),
+    };
+}
+
+static void tell_driver(struct cluster *c)
+{
+    c->state_due = c->sync->view_due = true;
+    cluster_map_changed(c);
+}
+
+/* Peers treat the node like a new process from now on. */
+static void begin_check(struct cluster *c)
+{
+    struct identity_state *s = c->identity;
+
+    s->found = own_watermark(c);
+    s->run = rng_next(&s->rng) | 1;
+    s->is_checking = true;
+    s->began = c->now;
+    s->quorum_at = s->handover_at = 0;
+    c->is_confirmed = false;
+    for (size_t i = 1; i < c->node_count; i++)
+        c->nodes[i]->identity.answered_at = 0;
+    tell_driver(c);
+}
+
+void self_check_open(struct cluster *c, const struct cluster_options *options)
+{
+    struct identity_state *s = c->identity;
+
+    s->bugs = options->identity_bugs;
+    rng_seed(&s->rng, ~options->seed);
+    if (c->conf_version != 0 && options->copy_id != c->failover->stepdown.copy_id) /* another log has other positions */
+        c->conf_version++;
+    s->found = (struct watermark){c->conf_version, options->log.generation, options->log.end};
+    s->log.history = options->log.histories[0];
+    s->log_end = options->log.end;
+    memcpy(s->histories, options->log.histories, sizeof s->histories);
+    snprintf(s->probe.host, sizeof s->probe.host, "%s", node_host(c, c->myself));
+    s->probe.bus_port = c->myself->bus_port;
+    begin_check(c);
+    s->is_checking = cluster_is_group(c) || (c->conf_version != 0 && c->node_count > 1);
+}
+
+static void end_probe(struct cluster *c)
+{
+    struct address_probe *p = &c->identity->probe;
+
+    if (p->link != CLUSTER_LINK_NONE)
+        action_add(c, CLUSTER_CLOSE)->link = p->link;
+    p->link = CLUSTER_LINK_NONE;
+}
+
+/* The version leaps to the present time, so that it also passes what silent peers remember of a life that was rolled back. */
+static void confirm(struct cluster *c)
+{
+    struct identity_state *s = c->identity;
+    const uint64_t by_clock = (uint64_t)c->now * VERSIONS_PER_MS;
+
+    if (c->conf_version < s->version_heard)
+        c->conf_version = s->version_heard;
+    if (c->conf_version < by_clock)
+        c->conf_version = by_clock;
+    c->is_confirmed = true;
+    s->is_rolled_back = false;
+    cluster_changed_durable(c);
+    if (s->found.version != 0 && !cluster_is_large(c))
+        cluster_tell_all(c, 1);
+}
+
+void self_check_overrule(struct cluster *c)
+{
+    struct identity_state *s = c->identity;
+
+    if (c->is_confirmed || cluster_features(c) == 0)
+        return;
+    end_probe(c);
+    s->is_copy = s->is_checking = s->has_successor = false;
+    confirm(c);
+    tell_driver(c);
+}
+
+/* ---- A copy of a running node (rule 6) ---- */
+
+static void take_new_id(struct cluster *c)
+{
+    char id[CLUSTER_ID_SIZE + 1] = "";
+
+    rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
+    node_rename(c, c->myself, id);
+    group_on_new_id(c);
+    c->identity->is_recovering = false;
+    self_check_overrule(c);
+}
+
+static void give_up_id(struct cluster *c, const char *evidence)
+{
+    term_end(c, "this node is a copy");
+    end_probe(c);
+    link_close_all(c);
+    begin_check(c);
+    c->replicate_due = true;
+    cluster_changed_durable(c);
+    if (cluster_is_group(c)) {
+        take_new_id(c);
+        action_log(c, LOG_WARNING, "This node's directory is a copy of that of %s. Continuing as the new node %s", evidence, c->myself->id);
+    } else {
+        c->identity->is_copy = true;
+        action_log(c, LOG_WARNING, "node_is_copy: this node has the ID of %s. " IDENTITY_COPY_ADVICE, evidence);
+    }
+}
+
+void self_check_readmit(struct cluster *c)
+{
+    action_log(c, LOG_WARNING, "Taking the place of the node of which this one is a copy (user request).");
+    c->identity->is_copy = false;
+    c->replicate_due = true;
+    begin_check(c);
+    cluster_changed_durable(c);
+}
+
+/* ---- An old copy of this node (rule 7) ---- */
+
+void self_check_compare(struct cluster *c, const struct node *peer, const struct watermark *remembered)
+{
+    struct identity_state *s = c->identity;
+    const struct watermark own = own_watermark(c);
+
+    if (remembered->version > s->version_heard)
+        s->version_heard = remembered->version;
+    if (own.version == 0 || watermark_compare(remembered, &own) <= 0 || identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
+        return;
+    if (c->is_confirmed)
+        begin_check(c);
+    if (remembered->version > own.version)
+        witness_recovery_begin(c);
+    if (s->is_rolled_back)
+        return;
+    s->is_rolled_back = true;
+    action_log(c, LOG_WARNING,
+               "node_rolled_back: node %s remembers a later state of this node, so this directory is an old copy, such as a snapshot. "
+               "Its data does not count until it has caught up with another node of its shard",
+               peer->id);
+    term_end(c, "this node has been rolled back");
+    sync_renew_copy(c);
+    if (node_is_voter(c->myself))
+        stepdown_note_loss(c);
+    tell_driver(c);
+}
+
+/* At another address, the original may only be restarting, and it may have the only current data. */
+bool self_check_may_accept_loss(const struct cluster *c)
+{
+    return identity_may_act(c) && (!c->identity->is_rolled_back || c->identity->probe.found_myself);
+}
+
+static bool has_caught_up(const struct cluster *c)
+{
+    if (!node_is_master(c->myself))
+        return c->repl_link_up && c->repl_whole;
+    return !node_is_voter(c->myself) || (!c->failover->stepdown.lost && sync_is_electable(c, c->myself));
+}
+
+/* ---- A replica that has more of the log (rule 8) ---- */
+
+static bool is_ahead(const struct cluster *c, const struct node *n)
+{
+    const struct identity_state *s = c->identity;
+    const struct identity_note *note = &n->identity.note;
+
+    if (!node_is_active_replica(n, c->myself) || c->now - n->data_received > c->config.node_timeout_ms || !sync_is_electable(c, n))
+        return false;
+    for (unsigned i = 0; i < CLUSTER_HISTORIES_MAX && note->history != 0; i++)
+        if (s->histories[i] == note->history)
+            return note->log_end > s->found.log_position;
+    return false;
+}
+
+/* The replica that is furthest ahead, unless the time for a handover ended more than `extra_ms` ago. */
+static struct node *best_successor(const struct cluster *c, msec_t extra_ms)
+{
+    const struct identity_state *s = c->identity;
+    const msec_t ask_ms = c->config.node_timeout_ms > HANDOVER_MIN_MS ? c->config.node_timeout_ms : HANDOVER_MIN_MS;
+    struct node *best = NULL;
+
+    if (!s->is_checking || !node_is_voter(c->myself) || c->failover->stepdown.lost || identity_has_bug(c, IDENTITY_BUG_REPLICA_IGNORED))
+        return NULL;
+    if (s->handover_at != 0 && c->now - s->handover_at > ask_ms + extra_ms)
+        return NULL;
+    for (size_t i = 1; i < c->node_count; i++)
+        if (is_ahead(c, c->nodes[i]) && (best == NULL || c->nodes[i]->identity.note.log_end > best->identity.note.log_end))
+            best = c->nodes[i];
+    return best;
+}
+
+struct node *self_check_successor(const struct cluster *c)
+{
+    return c->identity->handover_at != 0 && !term_is_yielding(c) ? best_successor(c, 0) : NULL;
+}
+
+/* ---- The answers of the peers ---- */
+
+struct tally {
+    unsigned admitted, refused, duplicate; /* `refused` includes `duplicate` */
+    unsigned silent, silent_in_shard;      /* of the peers that are worth waiting for */
+    unsigned voters;                       /* that have admitted this node, itself included */
+};
+
+static bool has_admitted(const struct cluster *c, const struct node *n)
+{
+    return n != NULL && (n == c->myself || (n->identity.answered_at != 0 && n->identity.verdict == IDENTITY_ADMITTED));
+}
+
+/* A master and its replicas know most about each other. An old nodes.conf may show a replica in another role. */
+static bool is_partner(const struct cluster *c, const struct node *n)
+{
+    if (node_is_standby(c->myself) || node_is_standby(n))
+        return false;
+    if (!node_is_voter(c->myself))
+        return n == c->myself->master;
+    return sync_is_active(c) ? sync_is_electable(c, n) : node_same_shard(n, c->myself);
+}
+
+/* Likewise, a failure from before the start may be long over. */
+static bool has_failed(const struct cluster *c, const struct node *n)
+{
+    return node_is(n, NODE_FAIL) && n->fail_time > c->identity->began;
+}
+
+static struct tally tally_of(const struct cluster *c)
+{
+    struct tally t = {.voters = node_is_voter(c->myself)};
+
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (has_admitted(c, n)) {
+            t.admitted += !node_is(n, NODE_PFAIL | NODE_FAIL);
+            t.voters += node_is_voter(n);
+        } else if (n->identity.answered_at != 0 && c->now - n->identity.answered_at < c->config.node_timeout_ms) {
+            t.refused++;
+            t.duplicate += n->identity.verdict == IDENTITY_DUPLICATE;
+        } else if ((identity_is_tracked(n) || is_partner(c, n)) && !has_failed(c, n)) {
+            t.silent++;
+            t.silent_in_shard += is_partner(c, n);
+        }
+    }
+    return t;
+}
+
+/* Whether this node reaches enough others to serve or to win a term. */
+static bool has_quorum(const struct cluster *c, const struct tally *t)
+{
+    const struct sync_record *record = sync_is_active(c) ? &c->sync->own->record : NULL;
+    unsigned witnesses = 0;
+
+    for (unsigned i = 0; record != NULL && i < record->witness_count; i++)
+        witnesses += has_admitted(c, node_find(c, record->witnesses[i]));
+    if (record != NULL && 2 * witnesses > record->witness_count)
+        return true;
+    return node_voters(c) == 0 || (!cluster_is_group(c) && t->voters >= node_quorum(c));
+}
+
+void self_check_on_answer(struct cluster *c, struct node *peer, enum identity_verdict verdict)
+{
+    struct tally t;
+
+    peer->identity.answered_at = c->now;
+    peer->identity.verdict = verdict;
+    if (verdict != IDENTITY_DUPLICATE)
+        return;
+    t = tally_of(c);
+    if (!c->is_confirmed || t.duplicate > t.admitted)
+        give_up_id(c, action_text(c, "another running process, which node %s (%s:%u) knows", peer->id, node_host(c, peer), peer->port));
+}
+
+static void review(struct cluster *c)
+{
+    struct identity_state *s = c->identity;
+    const struct tally t = tally_of(c);
+    const bool has_successor = best_successor(c, HANDOVER_END_MS) != NULL;
+    bool has_waited;
+
+    if (s->quorum_at == 0 && s->probe.link == CLUSTER_LINK_NONE && has_quorum(c, &t))
+        s->quorum_at = c->now;
+    has_waited = s->quorum_at != 0 && c->now - s->quorum_at >= SILENCE_MS;
+    if (has_successor != s->has_successor)
+        tell_driver(c);
+    s->has_successor = has_successor;
+    if (s->probe.link != CLUSTER_LINK_NONE || t.refused > 0 || (t.silent_in_shard > 0 && !has_waited))
+        return;
+    if (has_successor) {
+        if (s->handover_at == 0 && s->quorum_at != 0)
+            s->handover_at = c->now;
+        return;
+    }
+    if (s->is_checking)
+        tell_driver(c);
+    s->is_checking = false;
+    if (s->quorum_at != 0 && (t.silent == 0 || (has_waited && t.admitted > 0)) && (!s->is_rolled_back || has_caught_up(c)) &&
+        !c->disk_stalled)
+        confirm(c);
+}
+
+/* ---- The probe (rule 4) ---- */
+
+static void begin_probe(struct cluster *c)
+{
+    struct address_probe *p = &c->identity->probe;
+
+    if (p->host[0] == '\0' || p->bus_port == 0)
+        return;
+    p->link = ++c->bus->next_link;
+    action_connect(c, p->link, p->host, p->bus_port);
+}
+
+static void on_probe_answer(struct cluster *c, struct slice bytes)
+{
+    struct identity_state *s = c->identity;
+    struct codec_extensions extensions;
+    struct codec_header h;
+    struct identity_note note;
+
+    end_probe(c);
+    if (codec_check(bytes) != OK)
+        return;
+    codec_read_header(bytes, &h);
+    if (h.type != CODEC_PONG || strcmp(h.sender, c->myself->id) != 0)
+        return;
+    codec_read_extensions(bytes, &extensions);
+    note = identity_note_read(extensions.identity);
+    s->probe.found_myself = note.run == s->run;
+    if (!s->probe.found_myself && (note.run == 0 || (note.flags & IDENTITY_CONFIRMED) != 0 || watermark_compare(&note.own, &s->found) >= 0))
+        give_up_id(c, action_text(c, "%s:%u, which is running", s->probe.host, h.port));
+}
+
+static void on_probe_event(struct cluster *c, const struct cluster_event *event)
+{
+    struct identity_note note = self_check_note(c);
+
+    note.flags |= IDENTITY_PROBE;
+    if (event->type == CLUSTER_EVENT_LINK_UP)
+        message_send_identity(c, event->link, CODEC_PING, &note);
+    else if (event->type == CLUSTER_EVENT_MESSAGE)
+        on_probe_answer(c, event->bytes);
+    else
+        c->identity->probe.link = CLUSTER_LINK_NONE;
+}
+
+bool self_check_may_dial(const struct cluster *c, const struct node *n)
+{
+    return !identity_is_copy(c) && (c->identity->probe.link == CLUSTER_LINK_NONE || identity_is_tracked(n));
+}
+
+/* ---- The step ---- */
+
+static bool is_remedy(const struct cluster_command *command)
+{
+    return command->argc == 1 && ((command->type == CLUSTER_CMD_RESET && slice_is(command->argv[0], "hard")) ||
+                                  (command->type == CLUSTER_CMD_FAILOVER && slice_is(command->argv[0], "takeover")));
+}
+
+static bool copy_takes_event(struct cluster *c, const struct cluster_event *event)
+{
+    if (event->type == CLUSTER_EVENT_LINK_ACCEPTED) {
+        action_add(c, CLUSTER_CLOSE)->link = event->link;
+        return true;
+    }
+    if (event->type == CLUSTER_EVENT_SYNC || (event->type == CLUSTER_EVENT_REGION && event->region->promotion != NULL) ||
+        (event->type == CLUSTER_EVENT_COMMAND && !is_remedy(event->command))) {
+        c->reply = (struct cluster_reply){.type = CLUSTER_REPLY_ERROR, .text = "ERR " IDENTITY_COPY_ADVICE};
+        return true;
+    }
+    return false;
+}
+
+bool self_check_takes_event(struct cluster *c, const struct cluster_event *event)
+{
+    struct identity_state *s = c->identity;
+
+    if (event->type == CLUSTER_EVENT_REPLICATION) {
+        s->log = event->replication->log;
+        s->log_end = event->replication->offset;
+    }
+    if (event->link == CLUSTER_LINK_NONE || event->link != s->probe.link)
+        return s->is_copy && copy_takes_event(c, event);
+    on_probe_event(c, event);
+    return true;
+}
+
+void self_check_run(struct cluster *c, enum cluster_event_type type)
+{
+    struct identity_state *s = c->identity;
+
+    if (type == CLUSTER_EVENT_START) {
+        s->began = c->now;
+        if (s->is_copy)
+            action_log(c, LOG_WARNING, "node_is_copy: " IDENTITY_COPY_ADVICE);
+        else if (s->is_checking)
+            begin_probe(c);
+    }
+    if (type == CLUSTER_EVENT_TICK && c->now - s->began >= SILENCE_MS && !c->stood_still)
+        end_probe(c);
+    if (!c->is_confirmed && !s->is_copy && cluster_features(c) != 0 && (type != CLUSTER_EVENT_MESSAGE || !cluster_is_large(c)))
+        review(c);
+    if (identity_status(c) != s->reported)
+        cluster_map_changed(c);
+    s->reported = identity_status(c);
+}

@@ -1,0 +1,113 @@
+/*
+ * identity_note.c - the layout of an identity note. All integers are big endian.
+ *
+ *  offset size                                         offset size
+ *       0    8 run                                         36   20 the remembered watermark
+ *       8    2 flags                                       56    8 history
+ *      10    2 verdict                                     64    8 end of the log
+ *      12    4 addressee                                   72    8 rival
+ *      16   20 own watermark: version (8), generation      80    8 echo of the rival
+ *              of the log (4), and position (8)
+ *
+ * The fields from offset 56 on are usually zero. Trailing ones that are zero are left out.
+ */
+#include "cluster/model/identity_note.h"
+
+#include "base/hash.h"
+#include "cluster/model/codec.h"
+
+enum { SIZE_MIN = 56, SIZE_FULL = 88, WORD = 8 };
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+int watermark_compare(const struct watermark *a, const struct watermark *b)
+{
+    if (a->version != b->version)
+        return compare_numbers(a->version, b->version);
+    if (a->log_generation != b->log_generation)
+        return compare_numbers(a->log_generation, b->log_generation);
+    return compare_numbers(a->log_position, b->log_position);
+}
+
+uint32_t identity_note_addressee(const char *node_id)
+{
+    return (uint32_t)hash_sum(slice_str(node_id));
+}
+
+static void put(uint8_t **at, uint64_t value, unsigned size)
+{
+    while (size-- > 0)
+        *(*at)++ = (uint8_t)(value >> 8 * size);
+}
+
+static uint64_t take(const uint8_t **at, unsigned size)
+{
+    uint64_t value = 0;
+
+    while (size-- > 0)
+        value = value << 8 | *(*at)++;
+    return value;
+}
+
+static void put_watermark(uint8_t **at, const struct watermark *w)
+{
+    put(at, w->version, 8);
+    put(at, w->log_generation, 4);
+    put(at, w->log_position, 8);
+}
+
+static void take_watermark(const uint8_t **at, struct watermark *out)
+{
+    out->version = take(at, 8);
+    out->log_generation = (uint32_t)take(at, 4);
+    out->log_position = take(at, 8);
+}
+
+void identity_note_write(const struct identity_note *note, struct buf *message)
+{
+    static const uint8_t zeros[WORD];
+    uint8_t body[SIZE_FULL], *at = body;
+
+    put(&at, note->run, 8);
+    put(&at, note->flags, 2);
+    put(&at, note->verdict, 2);
+    put(&at, note->addressee, 4);
+    put_watermark(&at, &note->own);
+    put_watermark(&at, &note->remembered);
+    put(&at, note->history, 8);
+    put(&at, note->log_end, 8);
+    put(&at, note->rival, 8);
+    put(&at, note->rival_echo, 8);
+    while (at > body + SIZE_MIN && memcmp(at - WORD, zeros, WORD) == 0)
+        at -= WORD;
+    codec_write_extension_bytes(message, CODEC_EXT_IDENTITY, slice_of(body, (size_t)(at - body)));
+}
+
+struct identity_note identity_note_read(struct slice body)
+{
+    uint8_t padded[SIZE_FULL] = {0};
+    const uint8_t *at = padded;
+    struct identity_note note = {0};
+    uint64_t verdict;
+
+    if (body.size < SIZE_MIN)
+        return note;
+    memcpy(padded, body.data, body.size < SIZE_FULL ? body.size : SIZE_FULL);
+    note.run = take(&at, 8);
+    note.flags = (unsigned)take(&at, 2);
+    verdict = take(&at, 2);
+    note.verdict = verdict <= IDENTITY_OUTDATED ? (enum identity_verdict)verdict : IDENTITY_UNDECIDED; /* a later version's refusal */
+    note.addressee = (uint32_t)take(&at, 4);
+    take_watermark(&at, &note.own);
+    take_watermark(&at, &note.remembered);
+    note.history = take(&at, 8);
+    note.log_end = take(&at, 8);
+    note.rival = take(&at, 8);
+    note.rival_echo = take(&at, 8);
+    if (note.run == 0 || note.own.version > WATERMARK_VERSION_MAX || note.remembered.version > WATERMARK_VERSION_MAX)
+        return (struct identity_note){0};
+    return note;
+}

@@ -1,0 +1,77 @@
+/*
+ * identity_note.h - which process speaks for a node, and how far its directory has come: the bus extension CODEC_EXT_IDENTITY.
+ *
+ * docs/internals/identity.md has the rules and the layout.
+ */
+#ifndef CAIRN_CLUSTER_MODEL_IDENTITY_NOTE_H
+#define CAIRN_CLUSTER_MODEL_IDENTITY_NOTE_H
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/types.h"
+
+/* A greater version is damage: there must be room to go on counting. */
+#define WATERMARK_VERSION_MAX (UINT64_MAX / 4)
+
+/* The durable state of a directory, ordered by these fields in turn. It falls only if an older copy of the directory is put back. */
+struct watermark {
+    uint64_t version; /* of nodes.conf; 0: unknown */
+    uint32_t log_generation;
+    uint64_t log_position;
+};
+
+/* On the wire: never renumber. */
+enum identity_flag {
+    IDENTITY_PROBE = 1 << 0,         /* the sender only asks who is at this address */
+    IDENTITY_CHECKED = 1 << 1,       /* it has finished its check */
+    IDENTITY_CONFIRMED = 1 << 2,     /* its peers have accepted it, and are to remember its watermark */
+    IDENTITY_WANTS_RECORDS = 1 << 3, /* it has forgotten promises, and asks for the receiver's */
+    IDENTITY_SENT_RECORDS = 1 << 4,  /* these have come before this PONG */
+};
+
+/* What the sender of a PONG makes of the process that has sent the PING. On the wire: never renumber. */
+enum identity_verdict {
+    IDENTITY_ADMITTED = 0,
+    IDENTITY_UNDECIDED = 1, /* another process with that node ID may still be running */
+    IDENTITY_DUPLICATE = 2, /* it is running */
+    IDENTITY_OUTDATED = 3,  /* the process has missed what the node has done since */
+};
+
+struct identity_note {
+    uint64_t run; /* a random number that identifies the sender's process; 0: there is no note */
+    unsigned flags;
+    enum identity_verdict verdict;
+    struct watermark own;
+
+    uint32_t addressee;          /* a digest of the node ID to which `remembered` belongs */
+    struct watermark remembered; /* the greatest that the sender has heard from that node */
+
+    uint64_t rival;            /* the run of another process that claims the receiver's node ID */
+    uint64_t rival_echo;       /* `rival` of the receiver's last note */
+    uint64_t history, log_end; /* from a replica that could take over, to its master */
+};
+
+/* What identity/ knows about one node. */
+struct identity_contact {
+    struct identity_note note; /* the last one of the process that speaks for the node */
+    struct watermark highest;  /* in nodes.conf */
+    bool is_unsaved;           /* `highest` may have grown since nodes.conf was saved */
+    uint64_t rival;            /* the last process that was refused in its favour */
+
+    msec_t answered_at;            /* its last PONG since this node's check began; 0: none */
+    enum identity_verdict verdict; /* in that PONG */
+    bool has_sent_records;
+};
+
+/* Negative if a is older than b, 0 if they are equal, and positive if a is newer. */
+int watermark_compare(const struct watermark *a, const struct watermark *b);
+
+uint32_t identity_note_addressee(const char *node_id);
+
+/* Appends the extension to a message. */
+void identity_note_write(const struct identity_note *note, struct buf *message);
+
+/* Reads outside bytes, and ignores what follows the known fields. The result is all zero if they are not a valid note. */
+struct identity_note identity_note_read(struct slice body);
+
+#endif
