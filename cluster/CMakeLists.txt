@@ -82,6 +82,7 @@ room(cluster
         region/promotion_step.c
         region/release.c
         region/region_step.c
+        region/removal.c
         region/standby.c
         sync/ledger_map.c
         sync/ledger_rules.c

@@ -22,6 +22,7 @@
 #include "cluster/placement/repair_pause.h"
 #include "cluster/placement/spread.h"
 #include "cluster/region/adoption.h"
+#include "cluster/region/removal.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_role.h"
@@ -107,6 +108,7 @@ static void forget(struct cluster *c, struct words w)
         command_error(c, "Can't forget my master!");
     } else {
         handshake_forget(c, n->id, BLACKLIST_TTL_MS);
+        removal_add(c, n);
         handshake_remove_node(c, n);
         command_done(c);
     }

@@ -3,7 +3,8 @@
  *
  * (1) Nothing is used before codec_check said OK.
  * (2) Any step here may close the link or remove a node; so the link is looked up again by its id after such a step.
- * (3) Only the admitted process of a known sender changes anything, apart from MEET, which starts a handshake.
+ * (3) Only the admitted process of a known sender changes anything, apart from MEET, which starts a handshake, and an
+ *     activation that members have made.
  * (4) A node of another generation is answered like a stranger. Only its region, its address and its REGION messages are read.
  */
 #include "cluster/bus/gossip.h"
@@ -33,6 +34,8 @@
 #include "cluster/placement/spread.h"
 #include "cluster/region/adoption.h"
 #include "cluster/region/region_step.h"
+#include "cluster/region/removal.h"
+#include "cluster/region/standby.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_role.h"
@@ -182,6 +185,7 @@ static void forget(struct cluster *c, const struct node *sender, const struct co
         return;
     action_log(c, LOG_NOTICE, "Forgot node %.40s at the request of node %.40s", n->id, sender->id);
     handshake_forget(c, n->id, ttl);
+    removal_add(c, n);
     handshake_remove_node(c, n);
 }
 
@@ -253,6 +257,7 @@ static void receive_ping(struct cluster *c, struct incoming *in)
     diagnosis_on_note(c, in->sender, &in->ext.health);
     epoch_resolve_collision(c, in->sender);
     gossip_read(c, in->sender, &in->h, in->bytes);
+    standby_learn_name(c, in->ext.standby_region);
     /* After a restart Cairn sends no extensions until it has heard this node. Its name must outlive that: it may be needed to find it. */
     if (in->h.extensions > 0 || in->h.features == 0) {
         node_set_names(c, in->sender, in->ext.hostname, in->ext.nodename);
@@ -317,7 +322,7 @@ static void receive_region(struct cluster *c, struct incoming *in)
     struct codec_region body;
 
     codec_read_region(in->bytes, &body);
-    region_on_message(c, in->sender, link_find(c, in->link), &body);
+    region_on_message(c, in->sender, link_find(c, in->link), &in->h, &body);
 }
 
 /* A standby node has no say in the failures, elections and slots of the active region. */
@@ -424,9 +429,8 @@ static void receive_other_generation(struct cluster *c, struct link *l, struct i
             handshake_update_address(c, in->sender, l, &in->h);
         message_send_ping(c, l, CODEC_PONG);
     }
-    if (in->sender == NULL)
-        return;
-    region_on_header(c, in->sender, &in->h);
+    if (in->sender != NULL)
+        region_on_header(c, in->sender, &in->h);
     if (in->h.type == CODEC_REGION)
         receive_region(c, in);
 }
@@ -503,6 +507,10 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
                 c->bus->strangers = STRANGER_TICKS; /* it has joined, and others know it */
             if (in.sender != NULL)
                 apply_header(c, &in); /* the PONG tells what this message taught us */
+            else if (!known && adoption_welcomes(c, &in.h, &in.ext))
+                handshake_with_sender(c, l, &in.h);
+            if (in.sender != NULL)
+                removal_send(c, l); /* a node that has just started waits for the PONG before it adopts an activation */
             if (in.sender == NULL || in.open.slots == NULL)
                 message_send_ping(c, l, CODEC_PONG);
         }

@@ -41,6 +41,7 @@ struct link {
     unsigned unanswered;           /* outbound: PINGs and MEETs without their PONG, which come in order */
     struct link_window window;
     struct link_identity identity;
+    uint64_t removals_sent;         /* region/removal.c: the state of the list when it was last sent here */
     struct buf published;           /* while it connects: whole messages, sent when it is up */
     char peer_ip[CLUSTER_IP_SIZE];  /* inbound only */
     char local_ip[CLUSTER_IP_SIZE]; /* inbound only */

@@ -9,6 +9,8 @@
  * (4) Unlike Redis, it includes nodes without an address. A master loses its address when a node with an empty disk answers there. If
  *     nobody reported it, it would never be marked FAIL, and its replica would never take over.
  * (5) The standby may have missed a CLUSTER FORGET. It introduces no node to the active region that is down or has been reset.
+ * (6) A new active node hears of the standby nodes even if they are down. They may still take themselves for the active region, and it may
+ *     one day be the only node that can tell them otherwise.
  */
 #include "cluster/bus/gossip.h"
 
@@ -17,6 +19,7 @@
 #include "cluster/failover/failure.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/region/removal.h"
 
 enum { GOSSIP_FUTURE_MS = 500 }; /* a pong time from gossip may be this far ahead of our clock */
 enum { GOSSIP_MIN = 3, GOSSIP_PART = 10, DRAWS_PER_ENTRY = 3, GOSSIP_MAX = 0xFFFF, NEWS_MS = 2000, NEWS_MAX = 32 };
@@ -43,6 +46,12 @@ static bool has_news(const struct cluster *c)
     return c->bus->last_joined != 0 && c->now - c->bus->last_joined <= NEWS_MS;
 }
 
+/* Rule 6. */
+static bool is_news(const struct cluster *c, const struct node *n)
+{
+    return (n->joined != 0 && c->now - n->joined <= NEWS_MS) || node_is_hidden(c, n);
+}
+
 /* Who has just joined, so that a new cluster comes together at once. If there are many, each message has others. */
 static unsigned write_news(struct cluster *c, struct buf *b)
 {
@@ -55,7 +64,7 @@ static unsigned write_news(struct cluster *c, struct buf *b)
     for (size_t i = 0; i < c->node_count && count < NEWS_MAX; i++) {
         struct node *n = c->nodes[(first + i) % c->node_count];
 
-        if (n->joined == 0 || c->now - n->joined > NEWS_MS || node_is(n, NODE_PFAIL | NODE_HANDSHAKE | NODE_NOADDR))
+        if (!is_news(c, n) || node_is(n, NODE_PFAIL | NODE_HANDSHAKE | NODE_NOADDR))
             continue;
         write_entry(c, b, n);
         count++;
@@ -112,7 +121,7 @@ unsigned gossip_write(struct cluster *c, struct buf *b)
         struct node *n = c->nodes[rng_below(&c->rng, known)];
 
         if (node_is(n, NODE_MYSELF | NODE_PFAIL | NODE_HANDSHAKE) || n->stamp == c->bus->gossip_stamp ||
-            (n->out == NULL && n->slot_count == 0) || may_have_left(c, n))
+            (n->out == NULL && n->slot_count == 0 && !node_is_hidden(c, n)) || may_have_left(c, n))
             continue;
         write_entry(c, b, n);
         count++;
@@ -158,6 +167,8 @@ static void learn_node(struct cluster *c, struct node *sender, const struct code
     if ((g->flags & (NODE_NOADDR | NODE_HANDSHAKE)) != 0 || g->ip[0] == '\0' || handshake_forgotten(c, g->id) ||
         c->node_count >= NODES_MAX)
         return;
+    if (removal_has(c, g->id) && node_has(sender, CODEC_FEATURE_IDENTITY))
+        return;
     n = node_add(c, g->id, g->flags & (NODE_MASTER | NODE_REPLICA | NODE_FAIL | NODE_NOFAILOVER | NODE_MIGRATE_TO | standby));
     if (node_is(n, NODE_MASTER))
         n->flags &= (uint16_t)~NODE_REPLICA;
@@ -165,6 +176,7 @@ static void learn_node(struct cluster *c, struct node *sender, const struct code
         n->fail_time = c->now;
     node_set_address(c, n, g->ip, g->port, g->second_port, g->bus_port);
     n->joined = c->bus->last_joined = c->now;
+    n->was_met = !node_has(sender, CODEC_FEATURE_IDENTITY);
     action_log(c, LOG_VERBOSE, "Node %.40s (%s:%u) learnt from gossip of %.40s", n->id, n->ip, n->port, sender->id);
 }
 

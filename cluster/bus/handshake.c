@@ -52,6 +52,11 @@ static const char *sender_ip(const struct link *l, const struct codec_header *h)
     return h->ip[0] != '\0' ? h->ip : l->peer_ip;
 }
 
+void handshake_with_sender(struct cluster *c, const struct link *l, const struct codec_header *h)
+{
+    handshake_start(c, sender_ip(l, h), h->port, h->second_port, h->bus_port, false);
+}
+
 /* Clients hear of it from this node; the peers know where its links come from. */
 static void take_own_address(struct cluster *c, const char *ip)
 {
@@ -75,7 +80,7 @@ void handshake_on_ping(struct cluster *c, const struct link *l, const struct cod
         strcmp(me->ip, l->local_ip) != 0)
         take_own_address(c, l->local_ip);
     if (!known && h->type == CODEC_MEET)
-        handshake_start(c, sender_ip(l, h), h->port, h->second_port, h->bus_port, false);
+        handshake_with_sender(c, l, h);
 }
 
 bool handshake_on_reply(struct cluster *c, struct link *l, const struct codec_header *h)
@@ -103,6 +108,7 @@ bool handshake_on_reply(struct cluster *c, struct link *l, const struct codec_he
         node_rename(c, n, h->sender);
         node_set_flags(c, n, h->master[0] == '\0' ? NODE_MASTER : NODE_REPLICA, NODE_HANDSHAKE | NODE_MEET);
         n->joined = c->bus->last_joined = c->now;
+        n->was_met = true;
         cluster_tell_all(c, 1); /* the others hear of it by gossip */
         action_log(c, LOG_NOTICE, "Handshake with node %.40s (%s:%u) completed", n->id, n->ip, n->port);
         return true;

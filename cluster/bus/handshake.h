@@ -9,6 +9,9 @@
 /* Begins a handshake with an address; true if one is under way (new or old). meet: the first message is a MEET. */
 bool handshake_start(struct cluster *c, const char *ip, uint16_t base, uint16_t second, uint16_t bus, bool meet);
 
+/* Begins one with the unknown sender of a message on an inbound link. */
+void handshake_with_sender(struct cluster *c, const struct link *l, const struct codec_header *h);
+
 /* MEET or PING on an inbound link: learns our own address; a MEET of an unknown sender starts a handshake. */
 void handshake_on_ping(struct cluster *c, const struct link *l, const struct codec_header *h, bool known);
 

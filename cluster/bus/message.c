@@ -19,6 +19,7 @@
 #include "cluster/model/node.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/placement/spread.h"
+#include "cluster/region/standby.h"
 #include "cluster/sync/sync_driver.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -134,6 +135,8 @@ static unsigned write_extensions(struct cluster *c, const struct link *l, struct
         count++;
     }
     count += announce_write(announce_of(me), l->takes_ipv4 || (l->node != NULL && l->node->takes_ipv4), b);
+    if (l->identity.is_capable)
+        count += standby_write_name(c, b);
     count += admission_write(c, l, b);
     count += handshake_write_forgotten(c, b);
     codec_write_extension_shard_id(b, me->shard_id);

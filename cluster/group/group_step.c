@@ -18,6 +18,7 @@
 #include "cluster/group/membership.h"
 #include "cluster/group/switchover.h"
 #include "cluster/group/waiting.h"
+#include "cluster/region/adoption.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
@@ -103,11 +104,11 @@ bool group_takes_event(struct cluster *c, const struct cluster_event *event)
 }
 
 /* Hellos cross generations (rule 19). A standby node waits for the activation, without which it must not lead or stand. */
-static void learn_record(struct cluster *c, const struct hello *h)
+static void learn_record(struct cluster *c, const char *sender, const struct hello *h)
 {
     if (node_is_standby(c->myself) && sync_region_is_ahead(c, &h->record))
         return;
-    if (group_includes(c, h) && !diagnosis_skips_record(c, &h->record))
+    if (group_includes(c, h) && adoption_trusts_record(c, sender, &h->record) && !diagnosis_skips_record(c, &h->record))
         witness_learn(c, c->sync->own, 0, &h->record);
 }
 
@@ -119,7 +120,7 @@ static void on_hello(struct cluster *c, const struct link *l, const struct codec
         return;
     c->group->answer_on = l->id;
     contact_on_news(c, &h);
-    learn_record(c, &h);
+    learn_record(c, header->sender, &h);
     if (group_includes(c, &h))
         membership_on_hello(c, header, &h);
 }
@@ -183,7 +184,7 @@ void group_run(struct cluster *c, enum cluster_event_type type)
         if (g->kind == GROUP_KIND_NEW)
             founding_run(c);
         for (unsigned i = 0; i < g->contact_count; i++)
-            learn_record(c, &g->contacts[i].hello);
+            learn_record(c, g->contacts[i].id, &g->contacts[i].hello);
         membership_review(c);
         contact_arrange(c);
         g->review_due = true;

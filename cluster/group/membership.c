@@ -15,6 +15,7 @@
 #include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/slots.h"
+#include "cluster/region/removal.h"
 #include "cluster/sync/round.h"
 
 struct node *membership_master(const struct cluster *c)
@@ -144,6 +145,7 @@ static void forget_former_nodes(struct cluster *c, const struct sync_record *rec
         if (!membership_has_ended(c, n) || sync_record_find(record, n->id) != NULL)
             continue;
         action_log(c, LOG_NOTICE, "Forgot node %s, which is no longer in the group", n->id);
+        removal_add(c, n);
         handshake_remove_node(c, n);
         c->group->review_due = true;
     }

@@ -412,6 +412,9 @@ void codec_read_extensions(struct slice m, struct codec_extensions *out)
         case CODEC_EXT_GROUP:
             out->hello = e.body;
             break;
+        case CODEC_EXT_STANDBY:
+            read_name(e.body, codec_region_valid, out->standby_region);
+            break;
         case CODEC_EXT_IDENTITY:
             out->identity = e.body;
             break;

@@ -70,6 +70,7 @@ enum {
     CODEC_EXT_PLACEMENT = 0x6365,  /* Cairn's own: struct codec_placement */
     CODEC_EXT_ELECTIONS = 0x6366,  /* Cairn's own: struct codec_elections */
     CODEC_EXT_IDENTITY = 0x6369,   /* Cairn's own: struct identity_note */
+    CODEC_EXT_STANDBY = 0x636a,    /* Cairn's own: the name of the standby region, which gossip has no room for */
 };
 
 /* What the sender of a message can do beyond Redis 7; the last byte of the message flags, which Redis leaves zero. Never renumber. */
@@ -179,6 +180,7 @@ struct codec_extensions {
     char shard_id[CLUSTER_ID_SIZE + 1];
     char hostname[CLUSTER_NAME_SIZE];
     char nodename[CLUSTER_NAME_SIZE];
+    char standby_region[CLUSTER_NAME_SIZE];
     struct cluster_announce announce;
     bool has_secret;    /* an extension of type 4 holds no address, so the sender is Redis 8 */
     unsigned forgotten; /* how many nodes it says are to be forgotten */

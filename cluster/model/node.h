@@ -85,6 +85,7 @@ struct node {
 
     /* Kept by bus/. */
     msec_t joined;     /* 0: it was known at the start */
+    bool was_met;      /* it has joined by a handshake with this node, or with one that keeps no list of removed nodes */
     msec_t meet_sent;  /* the last MEET to it, until it shows that it knows this node; otherwise 0 */
     msec_t dial_at;    /* of a silent node in a large cluster: it is not dialled again before, unless it is heard */
     msec_t name_at;    /* its host name is not tried again before: dial.c */

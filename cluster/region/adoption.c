@@ -19,15 +19,19 @@
 #include "cluster/failover/role.h"
 #include "cluster/failover/state.h"
 #include "cluster/failover/stepdown.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/inherit.h"
 #include "cluster/region/promotion_step.h"
 #include "cluster/region/region_step.h"
+#include "cluster/region/removal.h"
 #include "cluster/region/standby.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
+
+enum { WARN_EVERY_MS = 60000, OWN_REGION_WAIT_MS = 1000 };
 
 /* ---- Forgetting the old generation ---- */
 
@@ -258,20 +262,112 @@ static bool is_foreign(const struct cluster *c, const struct activation *a)
     return true;
 }
 
-void adoption_on_message(struct cluster *c, const struct node *sender, struct slice bytes)
+/* ---- Authority ---- */
+
+/* The masters of an activation, or the witnesses of a record, as this node knows them. */
+struct authors {
+    unsigned members, removed;
+};
+
+static void count_author(const struct cluster *c, const char *id, struct authors *a)
 {
+    a->members += removal_is_member(c, id);
+    a->removed += removal_has(c, id);
+}
+
+/* An active node that has just started may have missed a removal. The other nodes of its region send the list with their first answers. */
+static bool awaits_own_region(const struct cluster *c)
+{
+    if (node_is_standby(c->myself) || c->identity->found.version == 0 || c->now - c->identity->began >= OWN_REGION_WAIT_MS)
+        return false;
+    for (size_t i = 1; i < c->node_count; i++)
+        if (!node_is_standby(c->nodes[i]) && identity_is_tracked(c->nodes[i]) && c->nodes[i]->identity.answered_at == 0)
+            return true;
+    return false;
+}
+
+/* If none of the authors was ever known here, the sender must vouch for them. */
+static bool has_authority(struct cluster *c, const char *sender, struct authors a, bool sender_vouches)
+{
+    if (!removal_has(c, sender) && (a.members > 0 || a.removed == 0))
+        return a.members > 0 || sender_vouches;
+    if (c->now - c->region->warned_at >= WARN_EVERY_MS) {
+        c->region->warned_at = c->now;
+        action_log(c, LOG_WARNING,
+                   "Ignoring a promotion of removed nodes, which node %.40s has announced. Stop it and empty its data directory", sender);
+    }
+    return false;
+}
+
+static bool trusts_activation(struct cluster *c, const char *sender, const struct activation *a)
+{
+    struct authors authors = {0};
+
+    for (size_t i = 0; i < a->shard_count; i++)
+        if (strcmp(a->shards[i].master, c->myself->id) != 0 || node_find(c, sender) != NULL) /* this node may have been reset since */
+            count_author(c, a->shards[i].master, &authors);
+    return has_authority(c, sender, authors, node_find(c, sender) != NULL);
+}
+
+bool adoption_trusts_record(struct cluster *c, const char *sender, const struct sync_record *record)
+{
+    struct authors authors = {0};
+
+    if (!sync_region_is_ahead(c, record)) /* a removed node can make a newer one only by SYNCSET RESET, which drops the witnesses */
+        return !removal_has(c, sender) || sync_record_has_witness(record, c->myself->id);
+    for (unsigned i = 0; i < record->witness_count; i++)
+        count_author(c, record->witnesses[i], &authors);
+    return !awaits_own_region(c) && has_authority(c, sender, authors, c->standby_count > 0 || node_find(c, sender) != NULL);
+}
+
+bool adoption_welcomes(const struct cluster *c, const struct codec_header *h, const struct codec_extensions *extensions)
+{
+    if (!node_is_standby(c->myself) || strcmp(h->region, region_active(c)) != 0 || removal_has(c, h->sender) || !extensions->has_shard_id)
+        return false;
+    for (size_t i = 1; i < c->node_count; i++)
+        if (!node_is_standby(c->nodes[i]) && c->nodes[i]->in != NULL && !node_is(c->nodes[i], NODE_PFAIL | NODE_FAIL))
+            return false; /* its gossip introduces the members */
+    return activation_find_shard(&c->region->activation, extensions->shard_id) != NULL ||
+           strcmp(extensions->shard_id, c->myself->shard_id) == 0;
+}
+
+static void defer(struct cluster *c, const struct codec_header *h, struct slice bytes)
+{
+    struct region_state *r = c->region;
+
+    r->deferred_header = *h;
+    r->deferred_header.slots = NULL;
+    buf_clear(&r->deferred);
+    buf_append_slice(&r->deferred, bytes);
+}
+
+void adoption_run(struct cluster *c)
+{
+    struct region_state *r = c->region;
+
+    if (r->deferred.size == 0 || awaits_own_region(c))
+        return;
+    adoption_on_message(c, &r->deferred_header, buf_slice(&r->deferred));
+    buf_free(&r->deferred);
+}
+
+void adoption_on_message(struct cluster *c, const struct codec_header *h, struct slice bytes)
+{
+    const bool is_known = node_find(c, h->sender) != NULL;
     struct activation a = {0};
     int64_t age_ms;
 
-    if (sender->generation <= c->generation)
+    if (h->generation <= c->generation)
         return;
-    if (!read_message(bytes, &age_ms, &a) || a.generation != sender->generation)
-        action_log(c, LOG_WARNING, "Ignored a malformed activation from node %.40s", sender->id);
-    else if (a.generation == 1)
+    if (h->generation > 1 && awaits_own_region(c))
+        defer(c, h, bytes);
+    else if (!read_message(bytes, &age_ms, &a) || a.generation != h->generation)
+        action_log(c, LOG_WARNING, "Ignored a malformed activation from node %.40s", h->sender);
+    else if (a.generation == 1 && is_known)
         replace_activation(c, &a, 0);
-    else if (is_foreign(c, &a))
-        action_log(c, LOG_WARNING, "Node %.40s belongs to another cluster. Remove it with CLUSTER FORGET", sender->id);
-    else if (promotion_admits(c, sender))
+    else if (is_foreign(c, &a) && is_known)
+        action_log(c, LOG_WARNING, "Node %.40s belongs to another cluster. Remove it with CLUSTER FORGET", h->sender);
+    else if (!is_foreign(c, &a) && trusts_activation(c, h->sender, &a) && promotion_admits(c, h))
         enter_generation(c, &a, age_ms < c->now ? c->now - age_ms : 0);
     activation_fini(&a);
 }

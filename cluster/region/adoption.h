@@ -15,8 +15,17 @@ void adoption_commit(struct cluster *c, struct activation *a);
 /* Sends this node's activation on a link whose peer has an older generation. */
 void adoption_offer(struct cluster *c, const struct link *l);
 
-/* The body of a REGION_MESSAGE_ACTIVATION from a known node. */
-void adoption_on_message(struct cluster *c, const struct node *sender, struct slice bytes);
+/* The body of a REGION_MESSAGE_ACTIVATION from any sender. */
+void adoption_on_message(struct cluster *c, const struct codec_header *h, struct slice bytes);
+
+/* In a group: whether the record in this sender's hello may replace this node's. */
+bool adoption_trusts_record(struct cluster *c, const char *sender, const struct sync_record *record);
+
+/* Whether the unknown sender of this PING has evidently replaced the active nodes that this standby node knows. */
+bool adoption_welcomes(const struct cluster *c, const struct codec_header *h, const struct codec_extensions *extensions);
+
+/* Runs after every event, and takes up an activation that was deferred. */
+void adoption_run(struct cluster *c);
 
 /* Sends what an adoption has made due. */
 void adoption_send(struct cluster *c);

@@ -184,14 +184,14 @@ void promotion_on_generation(struct cluster *c)
 }
 
 /* Rule A7. A coordinator that has adopted an older activation has given up its own attempt. */
-bool promotion_admits(struct cluster *c, const struct node *sender)
+bool promotion_admits(struct cluster *c, const struct codec_header *h)
 {
     struct participant *p = participant_of(c);
 
-    if (promotion_phase_is_running(attempt_of(c)->phase) && attempt_of(c)->id.generation > sender->generation)
+    if (promotion_phase_is_running(attempt_of(c)->phase) && attempt_of(c)->id.generation > h->generation)
         coordinator_fail(c, "TRYAGAIN An earlier promotion or switchover has turned out to be committed");
-    while (p->undecided_count > 0 && p->undecided[p->undecided_count - 1].generation > sender->generation) {
-        if (strcmp(p->undecided[p->undecided_count - 1].coordinator, sender->id) != 0) {
+    while (p->undecided_count > 0 && p->undecided[p->undecided_count - 1].generation > h->generation) {
+        if (strcmp(p->undecided[p->undecided_count - 1].coordinator, h->sender) != 0) {
             p->deferred_at = c->now;
             return false;
         }

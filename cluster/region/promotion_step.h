@@ -20,7 +20,7 @@ void promotion_on_replication(struct cluster *c, const struct cluster_replicatio
 void promotion_on_generation(struct cluster *c);
 
 /* The sender offers its activation. False if this node must not adopt it yet, because it has promised its data to a later generation. */
-bool promotion_admits(struct cluster *c, const struct node *sender);
+bool promotion_admits(struct cluster *c, const struct codec_header *h);
 
 void promotion_run(struct cluster *c, enum cluster_event_type type);
 void promotion_send(struct cluster *c);

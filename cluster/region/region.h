@@ -11,6 +11,7 @@ enum {
     REGION_BUG_OLD_GENERATION_COUNTS = 1 << 0, /* a message from another generation is handled like any other */
     REGION_BUG_STANDBY_STANDS = 1 << 1,        /* a standby node stands for election, and gets votes */
     REGION_BUG_SURPLUS_KEPT = 1 << 2,          /* a new master keeps the keys of slots that it was not given */
+    REGION_BUG_REMOVAL_FORGOTTEN = 1 << 3,     /* nobody remembers that a node was removed */
 };
 
 /* CLUSTER_EVENT_REGION. Exactly one member is set. It is borrowed during the step. */

@@ -13,6 +13,20 @@ enum region_message_kind {
     REGION_MESSAGE_ACTIVATION = 1,
     REGION_MESSAGE_HOLDINGS = 2,
     REGION_MESSAGE_PROMOTION = 3,
+    REGION_MESSAGE_REMOVALS = 4,
+};
+
+/* See removal.c. */
+struct removal {
+    char id[CLUSTER_ID_SIZE + 1];
+    uint64_t version;
+    msec_t learned_at; /* 0: before the start */
+};
+
+struct removals {
+    struct removal *entries; /* owned */
+    size_t count, capacity;
+    uint64_t changes; /* since the start */
 };
 
 struct region_state {
@@ -27,6 +41,11 @@ struct region_state {
     char move_to[CLUSTER_ID_SIZE + 1]; /* the master that it then follows */
     struct region_status reported;     /* to the driver */
     bool pinned;                       /* a promotion or switchover relies on this node keeping its region and its shard */
+
+    struct removals removals;
+    msec_t warned_at;    /* of the last activation that was refused */
+    struct buf deferred; /* the message of an activation that came just after the start; no term is won meanwhile */
+    struct codec_header deferred_header;
 
     struct promotion_state *promotion; /* owned */
 };

@@ -13,6 +13,7 @@
 #include "cluster/region/coverage.h"
 #include "cluster/region/holder.h"
 #include "cluster/region/promotion_step.h"
+#include "cluster/region/removal.h"
 #include "cluster/region/standby.h"
 
 struct region_state *region_state_new(const struct cluster_options *options)
@@ -26,7 +27,9 @@ struct region_state *region_state_new(const struct cluster_options *options)
 
 void region_state_free(struct region_state *r)
 {
+    buf_free(&r->deferred);
     free(r->holdings);
+    free(r->removals.entries);
     promotion_state_free(r->promotion);
     activation_fini(&r->activation);
     free(r);
@@ -37,6 +40,7 @@ void region_state_free(struct region_state *r)
 /* The activation is no number, so versions without regions refuse the file. */
 void region_print(const struct cluster *c, struct buf *out)
 {
+    removal_print(c, out);
     if (c->generation == 0)
         return;
     buf_append_str(out, " activation ");
@@ -56,7 +60,8 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
     } else if (slice_equal(name, SLICE_LITERAL("attempts"))) {
         *good = promotion_parse(c, text);
     } else {
-        return false;
+        *good = true;
+        return removal_load(c, name, text);
     }
     return true;
 }
@@ -82,16 +87,23 @@ void region_on_header(struct cluster *c, struct node *sender, const struct codec
 
     sender->generation = h->generation;
     standby_set_region(c, sender, h->region);
+    if (region_generations_match(h->generation, c->generation))
+        removal_on_heard(c, sender);
     if (has_arrived && sender->out != NULL) /* its answers have not counted so far */
         message_send_ping(c, sender->out, CODEC_PING);
 }
 
-void region_on_message(struct cluster *c, struct node *sender, const struct link *l, const struct codec_region *message)
+void region_on_message(struct cluster *c, struct node *sender, const struct link *l, const struct codec_header *h,
+                       const struct codec_region *message)
 {
+    if (message->kind == REGION_MESSAGE_ACTIVATION)
+        adoption_on_message(c, h, message->bytes);
+    if (sender == NULL || removal_has(c, sender->id))
+        return;
     if (message->kind == REGION_MESSAGE_HOLDINGS)
         holder_on_message(c, sender, l->id, message->bytes);
-    if (message->kind == REGION_MESSAGE_ACTIVATION)
-        adoption_on_message(c, sender, message->bytes);
+    if (message->kind == REGION_MESSAGE_REMOVALS && region_accepts(c, h))
+        removal_on_message(c, sender, message->bytes);
     if (message->kind == REGION_MESSAGE_PROMOTION)
         promotion_on_message(c, sender, l, message->bytes);
 }
@@ -100,6 +112,7 @@ void region_on_generation(struct cluster *c)
 {
     promotion_on_generation(c);
     holder_on_generation(c);
+    removal_on_generation(c);
     c->region->move_at = 0;
 }
 
@@ -109,10 +122,13 @@ void region_run(struct cluster *c, enum cluster_event_type type)
 {
     if (type == CLUSTER_EVENT_START && (c->generation > 0 || c->myself->region[0] != '\0'))
         c->region->reported.generation = UINT64_MAX; /* the driver may have read a status that the start changes */
+    adoption_run(c);
     if (type == CLUSTER_EVENT_TICK || c->map_due)
         standby_review(c, type == CLUSTER_EVENT_START || type == CLUSTER_EVENT_CONFIG);
-    if (type == CLUSTER_EVENT_TICK)
+    if (type == CLUSTER_EVENT_TICK) {
+        removal_tick(c);
         coverage_tick(c);
+    }
     promotion_run(c, type);
     holder_run(c, type);
 }

@@ -20,9 +20,10 @@ void region_on_event(struct cluster *c, const struct region_event *event);
 /* Whether a message with this header may change the epochs, the slot map, a vote, a record or a failure report. */
 bool region_accepts(const struct cluster *c, const struct codec_header *h);
 
-/* These two take messages from known nodes of any generation. The header comes first. */
+/* These two take messages of any generation. The header comes first. Only the sender of the body may be unknown, and is then NULL. */
 void region_on_header(struct cluster *c, struct node *sender, const struct codec_header *h);
-void region_on_message(struct cluster *c, struct node *sender, const struct link *l, const struct codec_region *message);
+void region_on_message(struct cluster *c, struct node *sender, const struct link *l, const struct codec_header *h,
+                       const struct codec_region *message);
 
 /* This node has adopted an activation after the first and has its new role, or CLUSTER RESET has returned it to generation 0. */
 void region_on_generation(struct cluster *c);

@@ -65,6 +65,26 @@ unsigned standby_copies(const struct cluster *c)
     return count;
 }
 
+unsigned standby_write_name(const struct cluster *c, struct buf *message)
+{
+    for (size_t i = 1; i < c->node_count && c->standby_count > 0; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (node_is_hidden(c, n) && has_region(n) && n->ping_sent != 0) {
+            codec_write_extension_text(message, CODEC_EXT_STANDBY, n->region);
+            return 1;
+        }
+    }
+    return 0;
+}
+
+void standby_learn_name(struct cluster *c, const char *name)
+{
+    for (size_t i = 1; i < c->node_count && name[0] != '\0' && c->generation > 0; i++)
+        if (node_is_standby(c->nodes[i]) && !has_region(c->nodes[i]) && !c->nodes[i]->sync.heard)
+            standby_set_region(c, c->nodes[i], name);
+}
+
 /* ---- The directive ---- */
 
 static bool would_be_third(const struct cluster *c, const char *name)

@@ -18,4 +18,11 @@ void standby_review(struct cluster *c, bool warn);
 /* The standby nodes that replicate this node's shard, whether they are up or not. */
 unsigned standby_copies(const struct cluster *c);
 
+/*
+ * A node that joins while the standby is down learns its name from the active nodes. The first function appends that extension and
+ * returns how many it has written. The second takes the name from a message, after its gossip.
+ */
+unsigned standby_write_name(const struct cluster *c, struct buf *message);
+void standby_learn_name(struct cluster *c, const char *name);
+
 #endif

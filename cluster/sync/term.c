@@ -22,6 +22,7 @@
 #include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/region/region_state.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_role.h"
@@ -124,7 +125,7 @@ static bool wants_term(const struct cluster *c)
         return false;
     if (c->sync->term.reset)
         return true;
-    if (!sync_is_electable(c, c->myself) || !identity_may_act(c))
+    if (!sync_is_electable(c, c->myself) || !identity_may_act(c) || c->region->deferred.size > 0)
         return false;
     return node_is_master(c->myself) ? !term_is_yielding(c) && !resign_is_fenced(c) : election_is_won(c);
 }

@@ -1,0 +1,40 @@
+/*
+ * removal.h - the durable list of removed nodes, by which a removal ends a node's authority (docs/internals/regions.md).
+ *
+ * Only replica groups and clusters with regions keep it. In other clusters a node that nobody knows has no way to change anything.
+ */
+#ifndef CAIRN_CLUSTER_REGION_REMOVAL_H
+#define CAIRN_CLUSTER_REGION_REMOVAL_H
+
+#include "cluster/region/region_state.h"
+
+enum { REMOVALS_MAX = 4096 }; /* a further one displaces the oldest */
+
+/* Call this before a node leaves the table because it is no longer a member. */
+void removal_add(struct cluster *c, const struct node *n);
+
+bool removal_has(const struct cluster *c, const char *id);
+
+/* Whether the node is in the table and has not been removed. */
+bool removal_is_member(const struct cluster *c, const char *id);
+
+/* A known node has been heard in this node's generation. If it was added again after its removal, it is a member again. */
+void removal_on_heard(struct cluster *c, const struct node *n);
+
+/* Sends the list, unless this link has carried it since its last change. `l` may be NULL. */
+void removal_send(struct cluster *c, struct link *l);
+
+/* The body of a REGION_MESSAGE_REMOVALS from a known node of this generation. */
+void removal_on_message(struct cluster *c, const struct node *sender, struct slice bytes);
+
+/* This node has entered a later generation, or CLUSTER RESET has returned it to generation 0. */
+void removal_on_generation(struct cluster *c);
+
+/* Passes changes on, and forgets the nodes whose removal this node had missed. */
+void removal_tick(struct cluster *c);
+
+/* The variables in nodes.conf. removal_load returns false for any other. */
+void removal_print(const struct cluster *c, struct buf *out);
+bool removal_load(struct cluster *c, struct slice name, struct slice value);
+
+#endif
