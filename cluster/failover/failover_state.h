@@ -88,6 +88,7 @@ struct stepdown {
     bool lost, leaving;
     msec_t ask_at;    /* the next request to a replica */
     unsigned asked;   /* requests so far */
+    bool has_named_standby; /* it has logged that it waits because of a standby copy */
     msec_t all_up_at; /* lost: since when every replica answers; 0: not all do */
 };
 

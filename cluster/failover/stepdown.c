@@ -6,7 +6,7 @@
  * (2) A master that has lost data serves again only if no replica has more: it has none, or all of them answer and say so. A replica that
  *     is down may hold the only copy, so the master waits for it, or for the operator.
  * (3) In a synchronous shard only members are asked, and the record alone settles a loss (sync_role.c).
- * (4) A standby node is never asked. It counts for rule 2 only if the master has no other replica, because it then has the only copy.
+ * (4) A standby node is never asked. It counts for rule 2 unless an active replica has kept its data, because it then has the only copy.
  */
 #include "cluster/failover/stepdown.h"
 
@@ -215,18 +215,24 @@ struct survey {
     unsigned down, unreported, ahead; /* replicas */
 };
 
-static struct survey survey_replicas(const struct cluster *c)
+/* A standby node that has restarted reports offset 0 until its master accepts it, but its identity note has the end of its log. */
+static uint64_t offset_of(const struct node *n)
+{
+    return node_is_standby(n) && n->repl_offset == 0 ? n->identity.note.log_end : n->repl_offset;
+}
+
+static struct survey survey_replicas(const struct cluster *c, bool of_standby, uint64_t offset)
 {
     struct survey all = {0};
 
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (n->master != c->myself || (node_is_standby(n) && c->myself->replica_count > 0))
+        if (of_standby ? !standby_is_copy(c, n) : !is_my_replica(c, n))
             continue;
         all.down += !is_up(n);
-        all.unreported += is_up(n) && n->repl_offset == 0;
-        all.ahead += is_up(n) && n->repl_offset > c->repl_offset;
+        all.unreported += is_up(n) && offset_of(n) == 0;
+        all.ahead += is_up(n) && offset_of(n) > offset;
     }
     return all;
 }
@@ -239,16 +245,45 @@ static bool awaits_report(const struct cluster *c, msec_t since)
     return c->now - since < wait_ms;
 }
 
+/* A replica that has been rolled back stays unconfirmed until it has caught up. */
+static bool has_kept_data(const struct cluster *c, const struct node *n)
+{
+    const struct identity_note *note = &n->identity.note;
+
+    return is_my_replica(c, n) && is_up(n) && n->repl_offset > 0 && (note->run == 0 || (note->flags & IDENTITY_CONFIRMED) != 0);
+}
+
+/* Rule 4. */
+static bool awaits_standby(struct cluster *c, const struct node *best)
+{
+    struct stepdown *s = &c->failover->stepdown;
+    const uint64_t offset = best != NULL && best->repl_offset > c->repl_offset ? best->repl_offset : c->repl_offset;
+    const struct survey standby = survey_replicas(c, true, offset);
+    const bool is_early = awaits_report(c, c->myself->created);
+
+    if (count_candidates(c, has_kept_data) > 0)
+        return false;
+    if (standby.down + standby.ahead > 0 && !is_early && !s->has_named_standby) {
+        s->has_named_standby = true;
+        action_log(c, LOG_WARNING,
+                   "The standby may have the only complete copy of this shard. To use it, stop the nodes of this region and run "
+                   "cairn-cluster promote. To give that data up, send this master CLUSTER FAILOVER TAKEOVER");
+    }
+    return standby.down + standby.ahead > 0 || (standby.unreported > 0 && is_early);
+}
+
 static void settle_loss(struct cluster *c)
 {
     struct stepdown *s = &c->failover->stepdown;
-    struct survey replicas = survey_replicas(c);
+    struct survey replicas = survey_replicas(c, false, c->repl_offset);
     struct node *best = best_candidate(c, has_copy);
 
     if (replicas.down > 0)
         s->all_up_at = 0;
     else if (s->all_up_at == 0)
         s->all_up_at = c->now;
+    if (awaits_standby(c, best))
+        return;
     if (replicas.ahead > 0) {
         bool all_reported = replicas.down + replicas.unreported == 0;
 

@@ -204,8 +204,8 @@ static void address_note(const struct cluster *c, const struct node *to, struct 
         note->rival_echo = to->identity.note.rival;
     if (s->is_recovering && !to->identity.has_sent_records)
         note->flags |= IDENTITY_WANTS_RECORDS;
-    if (to == c->myself->master && could_take_over(c)) {
-        note->history = s->log.history;
+    if (to == c->myself->master) {
+        note->history = could_take_over(c) ? s->log.history : 0;
         note->log_end = s->log_end;
     }
 }

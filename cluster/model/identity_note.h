@@ -48,7 +48,7 @@ struct identity_note {
 
     uint64_t rival;            /* the run of another process that claims the receiver's node ID */
     uint64_t rival_echo;       /* `rival` of the receiver's last note */
-    uint64_t history, log_end; /* from a replica that could take over, to its master */
+    uint64_t history, log_end; /* from a replica to its master; the history is 0 unless it could take over */
 };
 
 /* What identity/ knows about one node. */

@@ -56,12 +56,17 @@ void standby_classify(struct cluster *c)
             classify(c, c->nodes[i]);
 }
 
+bool standby_is_copy(const struct cluster *c, const struct node *n)
+{
+    return node_is_standby(n) && !node_is_master(n) && node_same_shard(n, c->myself);
+}
+
 unsigned standby_copies(const struct cluster *c)
 {
     unsigned count = 0;
 
     for (size_t i = 0; i < c->node_count && c->standby_count > 0; i++)
-        count += node_is_standby(c->nodes[i]) && !node_is_master(c->nodes[i]) && node_same_shard(c->nodes[i], c->myself);
+        count += standby_is_copy(c, c->nodes[i]);
     return count;
 }
 

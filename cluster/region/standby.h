@@ -17,6 +17,7 @@ void standby_review(struct cluster *c, bool warn);
 
 /* The standby nodes that replicate this node's shard, whether they are up or not. */
 unsigned standby_copies(const struct cluster *c);
+bool standby_is_copy(const struct cluster *c, const struct node *n);
 
 /*
  * A node that joins while the standby is down learns its name from the active nodes. The first function appends that extension and
