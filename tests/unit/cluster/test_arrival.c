@@ -187,6 +187,21 @@ START_TEST(arrival__a_promoted_replica_claims_what_its_master_had_and_the_source
 }
 END_TEST
 
+START_TEST(arrival__that_ends_after_the_master_has_stepped_down_gives_it_no_slot)
+{
+    const slot_t slot = 5001;
+    struct shard s;
+
+    scene_open_shard(&s);
+    s.l.keys[slot] = 7;
+    lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_ARRIVING, .slots = &slot, .slot_count = 1});
+    node_make_replica(s.l.core, s.l.core->myself->master, NULL);
+    lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_ABANDONED, .slots = &slot, .slot_count = 1});
+    ck_assert_ptr_eq(s.l.core->owner[slot], lab_node(&s.l, s.b));
+    lab_close(&s.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -195,6 +210,7 @@ int main(void)
     tcase_add_test(tests, dropping__a_lost_slot_does_not_come_back_before_its_keys_are_gone);
     tcase_add_test(tests, dropping__goes_on_after_a_crash);
     tcase_add_test(tests, arrival__is_durable_and_ends_with_the_claim);
+    tcase_add_test(tests, arrival__that_ends_after_the_master_has_stepped_down_gives_it_no_slot);
     tcase_add_test(tests, arrival__given_up_drops_what_came);
     tcase_add_test(tests, arrival__a_restart_drops_what_came);
     tcase_add_test(tests, dropping__a_promoted_replica_goes_on_with_what_its_master_began);
