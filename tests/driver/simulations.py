@@ -46,6 +46,7 @@ SICK_PLANTS = "no_proof no_hold_down no_fence needs_disk one_observer sick_drops
 SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
 GROUP_PLANTS = "majority_founds first_founds empty_members wiped_stays listed_only".split()
 REGION_PLANTS = "old_generation_counts standby_stands surplus_kept oldest_copy no_wait early_gain late_release no_refetch".split()
+CLONE_PLANTS = "rival_admitted watermark_ignored replica_ignored".split()
 SWITCHOVER_PLANTS = "no_catch_up promise_forgotten".split()
 
 # The search for a planted bug stops at the first history that shows it. For these rare ones it starts at a seed that is known to do so.
@@ -76,6 +77,8 @@ MODES = [
     Mode("simulated sick masters are replaced in time, and no others", "--sync --sick", 200, 1000),
     Mode("a simulated replica group loses no write, and recovers from wipes and changes of its list", "--group", 60, 300),
     Mode("a simulated replica group replaces a sick master", "--group --sick", 20, 60),
+    Mode("cloned, rolled-back and moved machines cost a simulated cluster no write", "--sync --clones", 20, 400),
+    Mode("cloned and rolled-back machines cost a simulated replica group no write", "--group --clones", 12, 200),
     Mode("the simulated cluster keeps its promises", "", 50, 300),
     Mode("a simulated new cluster agrees in time", "--creating", 50, 1000),
     Mode("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),
@@ -159,6 +162,8 @@ RUNS = [
     *_planted("--group", 2000, GROUP_PLANTS),
     *_planted("--regions", 300, REGION_PLANTS),
     *_planted("--regions --group", 300, SWITCHOVER_PLANTS),
+    *_planted("--regions", 300, ["removal_forgotten"]),
+    *_planted("--sync --clones", 2000, CLONE_PLANTS),
     *_planted("--last-copy", 2000, [1, 2, 4]),
     *_planted("--sync", 10000, SYNC_PLANTS),
     *_planted("--sync --sick", 10000, SICK_PLANTS),

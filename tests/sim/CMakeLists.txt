@@ -5,7 +5,7 @@ target_sources(sim PRIVATE sync/admin.c sync/faults.c sync/history.c sync/journa
                ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_backoff.c)
 target_sources(sim PRIVATE last_claim.c lost_election.c sync/cargo.c sync/mover.c)
 target_sources(sim PRIVATE last_copy.c ${CMAKE_SOURCE_DIR}/server/replication/state/copy_rules.c)
-target_sources(sim PRIVATE sync/zones.c)
+target_sources(sim PRIVATE sync/clones.c sync/zones.c)
 target_sources(sim PRIVATE sync/outbreak.c sync/sickness.c)
 target_sources(sim PRIVATE sync/grouping.c)
 target_sources(sim PRIVATE regions/async_mover.c regions/audit.c regions/conditions.c regions/episodes.c regions/regions.c

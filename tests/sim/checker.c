@@ -269,12 +269,12 @@ const char *checker_difference(const struct checker *c)
     const struct cluster *first = NULL;
     unsigned first_index = 0;
 
-    for (unsigned i = 0; i < world_node_count(c->world); i++) {
+    for (unsigned i = 0; i < c->node_count; i++) {
         const struct cluster *core = world_node(c->world, i)->core;
 
         if (core == NULL)
             return "a node is down";
-        if (core->node_count != world_node_count(c->world)) {
+        if (core->node_count != c->node_count) {
             snprintf(text, sizeof text, "node %u knows %zu nodes", i, core->node_count);
             return text;
         }
@@ -310,7 +310,7 @@ const char *checker_unhealthy(const struct checker *c)
     static char text[256];
     const struct cluster *first = world_node(c->world, 0)->core;
 
-    for (unsigned i = 0; i < world_node_count(c->world); i++) {
+    for (unsigned i = 0; i < c->node_count; i++) {
         const struct cluster *core = world_node(c->world, i)->core;
 
         for (size_t k = 0; k < core->node_count; k++) {

@@ -8,6 +8,7 @@
  *     sim --moving --seeds 1..999   histories about atomic migrations; --all-cells: and every fault struck at every step
  *     sim --moving --seed 17 --watch 8294  one of its slots (groups at 100, 4196, 8292, 12388), as every node sees it
  *     sim --sync --moving           slots move between synchronous shards meanwhile
+ *     sim --sync --clones           machines are cloned, rolled back and moved; also with --group
  *     sim --sync --zones            zones are lost one after another, and the masters spread out again
  *     sim --sync --sick             disks hang or fill up, ports are blocked and processes crash in a loop, also in asynchronous shards
  *     sim --sync --new-masters      most faults are failovers, and the winner often loses its disk at once
@@ -52,7 +53,7 @@ struct arguments {
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
     bool sick;                 /* of --sync */
     bool keep_going;           /* after a violation */
-    bool zones;                /* of --sync */
+    bool zones, clones;        /* of --sync */
     bool regions, asynchronous;
     enum outage outage;
     int watch; /* a slot of --moving; -1: none */
@@ -76,7 +77,7 @@ struct totals {
 static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating |\n"
-                    "            --measure | --group | --large | --last-claim | --last-copy | --lost-election | --zones |\n"
+                    "            --measure | --group | --large | --last-claim | --last-copy | --lost-election | --zones | --clones |\n"
                     "            --lose minority|machine|zone | --planner | --regions [--sync | --group]]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
@@ -131,6 +132,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->keep_going = true;
         else if (strcmp(argv[i], "--zones") == 0)
             a->sync = a->zones = true;
+        else if (strcmp(argv[i], "--clones") == 0)
+            a->sync = a->clones = true;
         else if (strcmp(argv[i], "--group") == 0)
             a->sync = a->group = true;
         else if (strcmp(argv[i], "--regions") == 0)
@@ -158,7 +161,7 @@ static bool parse(struct arguments *a, int argc, char **argv)
         else
             i++;
     }
-    if (a->regions && (a->moving || a->zones || a->sick || a->new_masters))
+    if ((a->regions || a->clones) && (a->moving || a->zones || a->sick || a->new_masters || a->regions == a->clones))
         return false;
     a->asynchronous = !a->sync;
     a->sync |= a->regions; /* they run on the same simulated servers */
@@ -239,7 +242,7 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     static struct sync_result r;
 
     r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .moving = a->moving,
-                                            .new_masters = a->new_masters, .zones = a->zones, .group = a->group,
+                                            .new_masters = a->new_masters, .zones = a->zones, .clones = a->clones, .group = a->group,
                                             .regions = a->regions, .asynchronous = a->asynchronous,
                                             .sick = a->sick, .verbose = a->options.verbose});
     t->sync.faults += r.counts.faults;

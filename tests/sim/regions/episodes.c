@@ -361,6 +361,62 @@ static void play_disaster(struct scene *scene)
         survive_disaster(scene, some_seconds(scene) / 4);
 }
 
+/* ---- A promotion that is abandoned ---- */
+
+static void remove_region_at(struct scene *scene, unsigned node)
+{
+    unsigned list = 0;
+
+    for (unsigned i = 0; i < scene->layout.nodes; i++) {
+        if (regions_of(scene, i) == regions_of(scene, node))
+            list |= 1U << i;
+        else
+            admin_command(scene, node, CLUSTER_CMD_FORGET, world_node(scene->world, i)->id);
+    }
+    if (!scene->grouping.on)
+        return;
+    scene->grouping.wanted = list;
+    grouping_give_list(scene, node);
+}
+
+/*
+ * The standby is cut off, promoted for a test and removed, while one node of production may be down. Then the link returns. This ends the
+ * history, because there is no standby afterwards.
+ */
+static void play_abandoned_promotion(struct scene *scene)
+{
+    struct generation *production;
+    unsigned absent;
+
+    rest(scene);
+    production = scene->regions.audit.newest;
+    absent = regions_any_node(scene, production->region);
+    scene->regions.turmoil.is_severed = true;
+    turmoil_end(scene);
+    if (!promote(scene, regions_any_node(scene, 1 - production->region), false))
+        return;
+    conditions_await(scene, "a promotion for a test", SETTLE_MS, conditions_serving);
+    scene->regions.audit.newest = production;
+    scene->regions.audit.has_lost_disk = true; /* production has no standby copies any more */
+    if (regions_size(scene, production->region) > 1 && scene_one_in(scene, 2))
+        turmoil_lose(scene, absent);
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (regions_of(scene, i) == production->region && server_is_up(&scene->servers[i]))
+            remove_region_at(scene, i);
+    history_run_for(scene, QUIET_MS);
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (server_is_up(&scene->servers[i]) && scene_one_in(scene, 2))
+            world_restart(scene->world, i);
+    scene->regions.turmoil.lost = 0;
+    scene->regions.turmoil.is_severed = false;
+    turmoil_end(scene);
+    history_run_for(scene, 2 * scene->node_timeout_ms + QUIET_MS);
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (regions_of(scene, i) == production->region && scene->regions.audit.saved[i] != production)
+            checker_fail(&scene->checker, "a region that was removed has demoted node %u", i);
+    conditions_await(scene, "a removed region has returned", SETTLE_MS, conditions_serving);
+}
+
 void episodes_play(struct scene *scene)
 {
     static const struct episode {
@@ -392,4 +448,6 @@ void episodes_play(struct scene *scene)
         episode->play(scene);
         settle(scene, episode->name);
     }
+    if (!scene->checker.failed && scene_one_in(scene, 2))
+        play_abandoned_promotion(scene);
 }

@@ -19,6 +19,11 @@ unsigned regions_of(const struct scene *scene, unsigned node)
     return node >= scene->regions.first_far;
 }
 
+const char *regions_name_of(const struct scene *scene, unsigned node)
+{
+    return names[regions_of(scene, node)];
+}
+
 unsigned regions_size(const struct scene *scene, unsigned region)
 {
     return region == 0 ? scene->regions.first_far : scene->layout.nodes - scene->regions.first_far;
@@ -134,9 +139,7 @@ void regions_configure(const struct server *s, struct cluster_options *options)
     struct cluster_config *config = &options->config;
 
     options->region_bugs = s->scene->plant.region_bugs;
-    snprintf(config->region, sizeof config->region, "%s", names[regions_of(s->scene, s->index)]);
-    for (unsigned i = 0; i < config->group.node_count; i++)
-        snprintf(config->group.nodes[i].region, sizeof config->group.nodes[i].region, "%s", names[regions_of(s->scene, i)]);
+    snprintf(config->region, sizeof config->region, "%s", regions_name_of(s->scene, s->index));
 }
 
 /* ---- Running ---- */
@@ -169,12 +172,33 @@ static void place_former_masters(struct scene *scene)
             admin_command(scene, s->index, CLUSTER_CMD_REPLICATE, world_node(scene->world, master->index)->id);
 }
 
+/*
+ * A TAKEOVER asks nobody, so in an asynchronous shard it can take back a slot that has just moved. The target then keeps its keys for
+ * redis-cli --cluster fix (cluster.md S4), whose work this does.
+ */
+static void fix_slots(struct server *s)
+{
+    for (unsigned i = 0; i < s->scene->cargo.count && world_is_running(s->scene->world, s->index) && s->p.pause_end == 0; i++) {
+        const slot_t slot = s->scene->cargo.slots[i].number;
+        char words[sizeof "65535 stable"];
+
+        if (server_core(s)->importing[slot] == NULL || server_core(s)->owner[slot] == server_core(s)->myself)
+            continue;
+        cargo_set(s, slot, (struct counter){0});
+        snprintf(words, sizeof words, "%u stable", slot);
+        world_command(s->scene->world, s->index, CLUSTER_CMD_SETSLOT, words);
+    }
+}
+
 void regions_turn(struct scene *scene)
 {
     if (!scene->regions.is_synchronous)
         async_mover_turn(scene);
-    if (world_now(scene->world) % OPERATOR_MS == 0 && !scene->faults.active)
+    if (world_now(scene->world) % OPERATOR_MS == 0 && !scene->faults.active) {
         place_former_masters(scene);
+        for (unsigned i = 0; i < scene->layout.nodes && scene->faults.had_takeover && !scene->regions.is_synchronous; i++)
+            fix_slots(&scene->servers[i]);
+    }
     audit_turn(scene);
     turmoil_turn(scene);
 }

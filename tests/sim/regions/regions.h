@@ -38,6 +38,7 @@ void regions_configure(const struct server *s, struct cluster_options *options);
 void regions_turn(struct scene *scene);
 
 unsigned regions_of(const struct scene *scene, unsigned node);
+const char *regions_name_of(const struct scene *scene, unsigned node);
 unsigned regions_size(const struct scene *scene, unsigned region);
 unsigned regions_any_node(struct scene *scene, unsigned region);
 

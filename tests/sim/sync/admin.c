@@ -25,6 +25,8 @@ void admin_command(struct scene *scene, unsigned node, enum cluster_command_type
     reply = world_command(scene->world, node, type, words);
     if (reply.answered && !reply.ok)
         scene_log(scene, node, "%s", reply.text);
+    else if (type == CLUSTER_CMD_FAILOVER && strcmp(words, "takeover") == 0)
+        scene->faults.had_takeover = true;
 }
 
 void admin_set_mode(struct scene *scene, unsigned node, bool on)

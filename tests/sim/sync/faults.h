@@ -19,6 +19,7 @@ struct faults {
     unsigned strike_one_in; /* changes of a record and candidacies; 0: never */
     bool reckless;          /* data may be destroyed even if a shard cannot survive that */
     bool doomed;            /* that has happened, so the shard need not serve again; it must still not serve old data */
+    bool had_takeover;      /* an operator has promoted a replica without votes */
     unsigned folders_lost;
     msec_t heal_at; /* of the partition; 0: there is none */
 

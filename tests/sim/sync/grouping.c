@@ -77,6 +77,8 @@ static struct group_config config_of(const struct scene *scene, unsigned node)
             continue;
         world_address(i, config.nodes[config.node_count].host, &port);
         config.nodes[config.node_count].port = (uint16_t)port;
+        if (scene->regions.on)
+            snprintf(config.nodes[config.node_count].region, sizeof config.nodes->region, "%s", regions_name_of(scene, i));
         config.nodes[config.node_count++].witness = has(scene->grouping.witnesses, i);
     }
     return config;
@@ -148,8 +150,7 @@ void grouping_fail_over(struct scene *scene, unsigned node)
     scene_log(scene, (unsigned)master, "FAILOVER%s: %s", command.abort ? " ABORT" : "", reply.ok ? "OK" : reply.text);
 }
 
-/* A node that is down gets it in its file. */
-static void give_list(struct scene *scene, unsigned node)
+void grouping_give_list(struct scene *scene, unsigned node)
 {
     struct server *s = &scene->servers[node];
     struct cluster_config config = s->p.config;
@@ -190,13 +191,13 @@ void grouping_turn(struct scene *scene)
         change_list(scene);
     for (unsigned i = 0; i < scene->layout.nodes; i++)
         if (scene_one_in(scene, 2))
-            give_list(scene, i);
+            grouping_give_list(scene, i);
 }
 
 void grouping_unify_lists(struct scene *scene)
 {
     for (unsigned i = 0; i < scene->layout.nodes; i++)
-        give_list(scene, i);
+        grouping_give_list(scene, i);
 }
 
 static const struct sync_record *newest_record(const struct scene *scene)

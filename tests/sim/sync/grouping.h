@@ -48,6 +48,8 @@ void grouping_turn(struct scene *scene);
 /* After the faults. Sends SYNCSET RESET if that is needed. Returns false if no member of the in-sync set is left. */
 bool grouping_rescue(struct scene *scene);
 
+/* Gives the wanted list to one node, or to all. A node that is down gets it in its file. */
+void grouping_give_list(struct scene *scene, unsigned node);
 void grouping_unify_lists(struct scene *scene);
 
 /* The conditions of (2) and (3). They return NULL, or what is missing. */

@@ -6,6 +6,7 @@
 #include "../regions/episodes.h"
 #include "admin.h"
 #include "base/check.h"
+#include "clones.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
@@ -46,7 +47,7 @@ static void first_conf(void *context, unsigned node, struct buf *out)
 
     if (scene->regions.on)
         regions_first_conf(scene, node, out);
-    else
+    else if (node < scene->layout.nodes)
         layout_conf(&scene->layout, node, out);
 }
 
@@ -195,7 +196,7 @@ static struct scene *scene_new(const struct sync_options *options)
     if (options->regions)
         regions_draw_shape(scene, options);
     else if (options->group)
-        grouping_draw(scene, options->sick);
+        grouping_draw(scene, options->sick || options->clones);
     draw_servers(scene);
     if (options->regions)
         regions_draw_data(scene);
@@ -205,6 +206,8 @@ static struct scene *scene_new(const struct sync_options *options)
     w = draw_world(scene);
     if (options->zones)
         zones_draw_world(scene, &w);
+    if (options->clones)
+        clones_draw_world(scene, &w);
     if (options->regions)
         regions_draw_world(scene, &w);
     if (options->sick) {
@@ -216,14 +219,14 @@ static struct scene *scene_new(const struct sync_options *options)
     if (scene->verbose)
         printf("%u shards on %u nodes, node timeout %lld ms, sync-min-copies %u\n", scene->layout.masters, scene->layout.nodes,
                (long long)scene->node_timeout_ms, scene->min_copies);
-    checker_init(&scene->checker, w.nodes);
+    checker_init(&scene->checker, scene->layout.nodes);
     scene->checker.world = world_new(&w, &observer, &scene->world);
     return scene;
 }
 
 static void scene_free(struct scene *scene)
 {
-    for (unsigned i = 0; i < scene->layout.nodes; i++)
+    for (unsigned i = 0; i < world_node_count(scene->world); i++)
         server_fini(&scene->servers[i]);
     wire_fini(&scene->wire);
     oracle_fini(&scene->oracle);
@@ -420,6 +423,8 @@ struct sync_result sync_history(const struct sync_options *options)
 
     if (options->zones)
         zones_play(scene);
+    else if (options->clones)
+        clones_play(scene);
     else if (options->regions)
         episodes_play(scene);
     else

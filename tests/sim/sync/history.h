@@ -20,6 +20,7 @@ struct sync_options {
     bool group;                /* the nodes form a replica group (grouping.h) */
     bool moving;               /* slots move between the shards (mover.h) */
     bool zones;                /* zones are lost one after another, without random faults (zones.h) */
+    bool clones;               /* machines are cloned, rolled back and moved (clones.h) */
     bool new_masters;          /* the faults aim at masters that have just been promoted (faults.h) */
     bool sick;                 /* nodes fall sick (outbreak.h) */
     bool regions;              /* a second region stands by (../regions/regions.h) */

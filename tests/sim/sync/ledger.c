@@ -113,7 +113,7 @@ bool ledger_is_stored(const struct scene *scene, const struct sync_record *recor
     for (unsigned i = 0; i < record->witness_count; i++) {
         int node = scene_node_named(scene, record->witnesses[i]);
 
-        count += node == NOBODY || compare_kept(&scene->ledger.nodes[node], record) >= 0;
+        count += node == NOBODY || scene->servers[node].has_snapshot || compare_kept(&scene->ledger.nodes[node], record) >= 0;
     }
     return 2 * count > record->witness_count || (record->serial > 0 && members_have_newer(scene, record, true));
 }

@@ -43,7 +43,7 @@ const struct server *ledger_holder(const struct scene *scene, const struct sync_
 
 /*
  * Whether a majority of the record's witnesses has it or a newer one. Within a term, all its members will do too. Nodes that no longer
- * exist are taken to have had it.
+ * exist, or that were rolled back, are taken to have had it.
  */
 bool ledger_is_stored(const struct scene *scene, const struct sync_record *record);
 

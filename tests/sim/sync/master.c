@@ -2,6 +2,7 @@
  * master.c - the master's end of the simulated replication links: the stream, the commit position, leases, joining and dropping.
  */
 #include "base/check.h"
+#include "cluster/identity/identity.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/sync_shard.h"
 #include "scene.h"
@@ -85,7 +86,7 @@ static void on_announce(struct server *s, unsigned replica, const struct packet 
     if (!server_is_up(s))
         return;
     data_lost = cluster_data_lost(world_node(s->scene->world, s->index)->core);
-    if (!accepted || data_lost || s->p.master != NOBODY) {
+    if (!accepted || data_lost || s->p.master != NOBODY || identity_status(server_core(s)) != IDENTITY_STATUS_OK) {
         server_send(s, replica, (struct packet){.type = PACKET_CLOSE, .link = packet->link, .data_lost = accepted && data_lost});
         return;
     }

@@ -3,6 +3,7 @@
  */
 #include "oracle.h"
 
+#include "cluster/identity/identity.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/sync_state.h"
 #include "scene.h"
@@ -248,7 +249,9 @@ static void check_members(struct scene *scene, unsigned shard, const struct sync
     for (unsigned i = 0; i < record->member_count; i++) {
         const struct server *s = ledger_holder(scene, &record->members[i]);
 
-        if (s == NULL || (s->log.synced >= shown->size && journal_contains(&s->log, shown)) || !ledger_could_win(scene, record))
+        if (s == NULL || s->has_snapshot) /* its disk cannot show that it will not stand, so (3) must */
+            continue;
+        if ((s->log.synced >= shown->size && journal_contains(&s->log, shown)) || !ledger_could_win(scene, record))
             continue;
         scene_describe(scene, record, text);
         checker_fail(&scene->checker,
@@ -275,9 +278,12 @@ void oracle_inspect(struct scene *scene)
 {
     const struct record_ledger *ledger = &scene->ledger;
 
-    for (unsigned i = 0; i < scene->layout.nodes; i++)
-        if (scene->servers[i].p.view.leading)
-            check_leases(scene, &scene->servers[i]);
+    for (const struct server *s = scene->servers; s < scene->servers + scene->layout.nodes; s++) {
+        if (s->p.view.leading)
+            check_leases(scene, s);
+        if (server_is_up(s) && !s->has_snapshot && identity_status(server_core(s)) > IDENTITY_STATUS_CHECKING)
+            checker_fail(&scene->checker, "node %u wrongly takes its directory for a copy", s->index);
+    }
     for (unsigned i = 0; i < scene->layout.masters; i++) {
         const struct oracle_shard *o = &scene->oracle.shards[i];
 

@@ -17,6 +17,7 @@
  * (8) A node's promise never falls, also across crashes, and it takes no stream of a lower term.
  * (9) When a record marked off ends the guarantee, no record marked on can win a term any more.
  * (10) When a master marks its record as on, no replica of the shard that it knows could be promoted without a record of that set.
+ * (11) Only a node that has started from a snapshot takes itself for a copy, or for rolled back.
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_ORACLE_H
 #define CAIRN_TESTS_SIM_SYNC_ORACLE_H
@@ -78,7 +79,7 @@ void oracle_record(struct scene *scene, unsigned node, const struct sync_record 
 /* The replica has accepted a stream of this term (0: an asynchronous one) while it had that promise. */
 void oracle_stream(struct scene *scene, unsigned node, uint64_t term, uint64_t promise);
 
-/* Checks (4) and the leases of (5). */
+/* Checks (4), (11) and the leases of (5). */
 void oracle_inspect(struct scene *scene);
 
 #endif

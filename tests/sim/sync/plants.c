@@ -4,6 +4,7 @@
 #include "plants.h"
 
 #include "cluster/group/group.h"
+#include "cluster/identity/identity.h"
 #include "cluster/region/holder.h"
 #include "cluster/region/promotion.h"
 #include "cluster/region/region.h"
@@ -58,6 +59,10 @@ static const struct plant plants[] = {
     {"empty_members", .group_bugs = GROUP_BUG_EMPTY_MEMBERS},
     {"wiped_stays", .group_bugs = GROUP_BUG_WIPED_STAYS},
     {"listed_only", .group_bugs = GROUP_BUG_LISTED_ONLY},
+    {"rival_admitted", .identity_bugs = IDENTITY_BUG_RIVAL_ADMITTED},
+    {"watermark_ignored", .identity_bugs = IDENTITY_BUG_WATERMARK_IGNORED},
+    {"replica_ignored", .identity_bugs = IDENTITY_BUG_REPLICA_IGNORED},
+    {"removal_forgotten", .region_bugs = REGION_BUG_REMOVAL_FORGOTTEN},
     {"old_generation_counts", .region_bugs = REGION_BUG_OLD_GENERATION_COUNTS},
     {"standby_stands", .region_bugs = REGION_BUG_STANDBY_STANDS},
     {"surplus_kept", .region_bugs = REGION_BUG_SURPLUS_KEPT},

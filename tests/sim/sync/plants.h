@@ -34,6 +34,7 @@ struct plant {
     enum server_bug server_bug;
     unsigned core_bugs;
     unsigned region_bugs;  /* REGION_BUG_* and HOLDER_BUG_*; only with --regions */
+    unsigned identity_bugs; /* IDENTITY_BUG_*; only with --clones */
     unsigned cluster_bugs; /* CLUSTER_BUG_*; only with --sick */
 };
 

@@ -108,6 +108,7 @@ void replica_replace_log(struct server *s, struct journal **snapshot)
     s->scene->counts.rewinds += !journal_contains(*snapshot, &old);
     s->scene->counts.copies += s->p.standby.status.standby;
     s->log = **snapshot;
+    s->log_generation++;
     s->history = 0;
     s->standby.needs_copy = false;
     server_sync(s);

@@ -50,6 +50,7 @@ void server_report(struct server *s)
     struct cluster_replication r = {
         .master = p->master != NOBODY ? p->master_id : NULL,
         .offset = s->log.size,
+        .log = {s->log_generation, s->log.synced, journal_history(&s->log, s->log.size)},
         .whole = p->whole,
         .unconfirmed = p->unconfirmed,
         .link_up = p->uplink.state == UPLINK_STREAMING,
@@ -73,6 +74,8 @@ void server_configure(struct server *s, struct cluster_options *options)
     const struct scene *scene = s->scene;
 
     options->copy_id = s->copy_id;
+    options->log = (struct cluster_found_log){s->log_generation, s->log.size, {journal_history(&s->log, s->log.size)}};
+    options->identity_bugs = scene->plant.identity_bugs;
     options->sync_bugs = scene->plant.core_bugs;
     options->config.sync_replication = s->sync_replication;
     options->config.sync_min_copies = (int)scene->min_copies;
@@ -140,6 +143,7 @@ void server_empty(struct server *s)
     replica_disconnect(s);
     server_drop_held(s);
     journal_truncate(&s->log, 0);
+    s->log_generation++;
     s->history = 0;
     s->p.syncing = 0;
     s->source[0] = '\0';
@@ -168,7 +172,7 @@ static void replicate(struct server *s, const struct cluster_action *a)
     server_drop_held(s);
     p->cargo.drops_due = 0;
     p->mover = (struct mover_process){0};
-    p->master = (int)(a->text[0] != '\0' ? world_node_at(a->text) : s->index);
+    p->master = (int)(a->text[0] != '\0' ? world_node_with(s->scene->world, a->text) : s->index);
     snprintf(p->master_id, sizeof p->master_id, "%s", a->node);
     p->whole = p->whole && strcmp(s->source, a->node) == 0;
     p->unconfirmed = (p->unconfirmed || !p->has_role) && strcmp(s->source, a->node) == 0;

@@ -90,6 +90,7 @@ struct server {
 
     /* On disk. */
     struct journal log;
+    uint32_t log_generation;
     struct buf ledger_file; /* cargo.h; empty: there is none */
     struct standby_disk standby;
     uint64_t copy_id;
@@ -99,6 +100,7 @@ struct server {
     bool sync_replication, no_failover; /* directives */
 
     struct sync_member self; /* as of the last view; copy 0 from a loss of data until the next view */
+    bool has_snapshot;       /* its disk has been replaced by a snapshot, of which its copy id says nothing (clones.h) */
     msec_t disk_stalled_until;
     struct sickness sickness;
     struct process p;
