@@ -1,7 +1,7 @@
 foreach(name codec nodes_conf join epochs update arrival failure failover turns resign pace ballot claim missed_claim inherit ledger commands)
     unit_test(cluster_${name} SOURCES test_${name}.c scene.c lab.c USES cluster)
 endforeach()
-foreach(name standby adoption)
+foreach(name standby adoption identity)
     unit_test(cluster_${name} SOURCES test_${name}.c sites.c ../../sim/world.c ../../sim/world_heap.c ../../sim/world_links.c
               ../../sim/network.c USES cluster)
 endforeach()

@@ -1,0 +1,130 @@
+"""Machines that are cloned from a node, or rolled back to a snapshot, in clusters and in replica groups."""
+import contextlib
+import shutil
+import signal
+from collections.abc import Iterator
+from typing import Any
+
+from harness.cluster import wait_for_replicas
+from harness.cluster_tool import tool
+from harness.group import Group
+from harness.in_sync import PATIENT_MS, Appender, ask, field, wait_field, wait_in_sync
+from harness.resp import ConnectionLost
+from harness.runner import equal, skip, test, true
+from harness.server import Server, must, subject_is_redis, temporary_folder, wait_until
+
+
+@contextlib.contextmanager
+def shard(copies: int, synchronous: bool, **options: Any) -> Iterator[list[Server]]:
+    """A cluster of one shard, with its master first. No node is taken for failed."""
+    if subject_is_redis():
+        skip("Redis does not notice copies of a node")
+    options.update(cluster_node_timeout=PATIENT_MS, sync_replica_timeout=PATIENT_MS, sync_replication="yes" if synchronous else "no")
+    with contextlib.ExitStack() as stack:
+        nodes = [stack.enter_context(Server(cluster=True, **options)) for _ in range(copies)]
+        tool("create", *[node.address for node in nodes], "--shards", 1, "--copies", copies, "--force")
+        nodes.sort(key=lambda node: field(node, "role"))
+        if synchronous:
+            wait_in_sync(*nodes)
+        yield nodes
+
+
+def snapshot_of(node: Server) -> str:
+    folder = temporary_folder()
+    node.process.send_signal(signal.SIGSTOP)
+    wait_until(lambda: node.thread_state("server-log") == "T", 30, "the server stands still")
+    shutil.copytree(node.folder, folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("node.conf", "server.log"))
+    node.process.send_signal(signal.SIGCONT)
+    return str(folder)
+
+
+def roll_back(node: Server, snapshot: str) -> None:
+    node.kill()
+    shutil.rmtree(node.folder)
+    shutil.copytree(snapshot, node.folder)
+
+
+def serving_master(nodes: list[Any]) -> Any:
+    def serves(node: Server) -> bool:
+        with contextlib.suppress(OSError, ConnectionLost):
+            return ask(node, "SET", "probe", 1) == "OK"
+        return False
+    return wait_until(lambda: next(filter(serves, nodes), None), 60, "a master serves")
+
+
+@test("clones of a running master and of its replica take no write, and can be added only after a reset")
+def clones() -> None:
+    with shard(2, True) as nodes:
+        master = nodes[0]
+        term, client = field(master, "sync_term"), Appender(nodes, "numbers")
+        for original in nodes:
+            client.wait_for_progress()
+            with Server(cluster=True, folder=snapshot_of(original), sync_replication="yes") as clone:
+                wait_field(clone, "node_identity", "copy")
+                clone.restart(kill=True)
+                true("CLUSTER RESET HARD" in ask(clone, "GET", "numbers"), "the clone refuses clients, and names the remedy")
+                true("data directory is a copy" in tool("add", master.address, clone.address, status=1), "add names the cause")
+                true(clone.address not in ask(master, "CLUSTER", "NODES"), "no client is sent to the clone")
+                equal((field(master, "sync_term"), field(master, "sync_members")), (term, "2"))
+                must(clone, "CLUSTER", "RESET", "HARD")
+                equal((field(clone, "node_identity"), ask(clone, "DBSIZE")), ("ok", "0"))
+                if original is not master:
+                    tool("add", master.address, clone.address, "--replica-of", master.address, "--force")
+                    wait_in_sync(*nodes, clone)
+                    client.check(master)
+
+
+@test("create refuses machines that were cloned from one empty node")
+def cloned_before_joining() -> None:
+    with Server(cluster=True) as first, Server(cluster=True, folder=snapshot_of(first)) as second:
+        true("data directory is a copy" in tool("create", first.address, second.address, "--force", status=1), "create names the cause")
+
+
+def expect_rollback_survived(nodes: list[Any], stops_all: bool) -> None:
+    master = serving_master(nodes)
+    snapshot = snapshot_of(master)
+    count = ask(master, "INCR", "writes")
+    wait_for_replicas(nodes)
+    stopped = nodes if stops_all else [master]
+    for node in stopped:
+        node.kill()
+    roll_back(master, snapshot)
+    for node in sorted(stopped, key=lambda node: node is master):
+        node.start()
+    equal(ask(serving_master(nodes), "GET", "writes"), count)
+    wait_field(master, "master_link_status", "up")
+    for node in nodes:
+        wait_field(node, "node_identity", "ok")
+
+
+@test("an asynchronous master that is rolled back by one write hands over to its replica, also if both were down")
+def rollback_asynchronous() -> None:
+    with shard(2, False) as nodes:
+        for stops_all in (False, True):
+            expect_rollback_survived(nodes, stops_all)
+
+
+@test("a synchronous master that is rolled back loses no acknowledged write")
+def rollback_synchronous() -> None:
+    with shard(3, True) as nodes:
+        expect_rollback_survived(nodes, True)
+
+
+@test("a group's master that is rolled back loses no acknowledged write")
+def rollback_group() -> None:
+    with Group() as group:
+        expect_rollback_survived(group.nodes, False)
+
+
+@test("a master whose directory has moved to another address rejoins, and the old directory then counts as a copy")
+def moved() -> None:
+    with shard(2, True) as (master, replica):
+        must(serving_master([master]), "SET", "key", "old")
+        master.kill()
+        folder = temporary_folder()
+        shutil.copytree(master.folder, folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("node.conf"))
+        with Server(cluster=True, folder=folder, **master.options) as elsewhere:
+            equal(ask(serving_master([elsewhere]), "SET", "key", "new", "GET"), "old")
+            wait_in_sync(elsewhere, replica)
+            wait_field(master.start(), "node_identity", "copy")
+            equal(ask(elsewhere, "GET", "key"), "new")

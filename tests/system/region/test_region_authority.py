@@ -1,0 +1,94 @@
+"""Which region is active after nodes were removed or replaced, and after a shard of the active region has lost all its data."""
+import shutil
+
+from harness.cluster_tool import tool
+from harness.in_sync import ask
+from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
+from harness.runner import equal, test, true
+from harness.server import must, wait_until
+
+
+def wait_for_log(node: RegionNode, text: str) -> None:
+    wait_until(lambda: text in node.log_tail(1000), 60, f"{node.address} logs {text!r}")
+
+
+def promote_west(r: Regions) -> None:
+    must(r.masters()[0], "SET", "key", "east")
+    r.wait_caught_up()
+    r.kill(r.east)
+    r.promote()
+    must(r.masters()[0], "SET", "key", "west")
+
+
+def abandon_promotion(r: Regions) -> None:
+    promote_west(r)
+    r.kill(r.west)
+    r.exchange_roles()
+    r.start(r.east)
+    r.settle()
+
+
+def expect_west_ignored(r: Regions) -> None:
+    r.start(r.west)
+    r.start(r.east)
+    for node in r.east:
+        wait_for_log(node, "Ignoring a promotion of removed nodes")
+    r.settle(r.east)
+    equal(ask(r.masters()[0], "SET", "key", "later", "GET"), "east")
+
+
+@test("a promoted standby that was removed does not demote a cluster, although one node has missed the removal")
+def removed_from_cluster() -> None:
+    with RegionCluster(shards=1, replicas=1) as r:
+        removed = r.west[0].id
+        abandon_promotion(r)
+        master = r.masters()[0]
+        r.kill(r.followers(master, r.east))
+        must(master, "CLUSTER", "FORGET", removed)
+        master.restart(kill=True)
+        expect_west_ignored(r)
+
+
+@test("a promoted standby that was removed does not demote a group")
+def removed_from_group() -> None:
+    with RegionGroup() as r:
+        abandon_promotion(r)
+        tool("remove", r.east[0].address, "--region", "west")
+        expect_west_ignored(r)
+
+
+@test("the old region becomes the standby of nodes that have replaced the promoted ones in its absence")
+def replaced() -> None:
+    with RegionCluster(shards=1) as r:
+        promote_west(r)
+        promoted, larger = r.west[0], r.new_node("west").start()
+        gone = promoted.id
+        tool("replace", promoted.address, promoted.address, larger.address, "--force")
+        r.kill([promoted])
+        larger.restart(kill=True)
+        true("region=east" in larger.info("standby")["standby_node0"], "the new node can name the absent region")
+        r.start(r.east)
+        r.wait_caught_up()
+        wait_until(lambda: gone not in ask(r.east[0], "CLUSTER", "NODES"), 60, "the old region forgets the replaced node")
+        r.switchover()
+        equal(ask(r.east[0], "GET", "key"), "west")
+
+
+@test("a shard whose master and replica both return empty waits, and its standby copy can be promoted")
+def both_empty() -> None:
+    with RegionCluster(shards=1, replicas=1) as r:
+        master = r.masters()[0]
+        must(master, "SET", "key", "kept")
+        r.wait_caught_up()
+        r.kill(r.nodes)
+        for node in r.east:
+            for part in ("log", "store"):
+                shutil.rmtree(f"{node.folder}/{part}")
+        r.start(r.west + r.east)
+        wait_for_log(master, "The standby may have the only complete copy")
+        true(ask(master, "GET", "key").startswith("-CLUSTERDOWN"), "the master serves no empty database")
+        r.kill(r.east)
+        r.promote()
+        r.start(r.east)
+        r.wait_caught_up()
+        equal([ask(node, "DBSIZE") for node in r.nodes], ["1"] * 3)

@@ -1,0 +1,341 @@
+/*
+ * test_identity.c - clones, rollbacks and removals in an asynchronous cluster. sim --clones has synchronous shards and groups.
+ */
+#include <stdio.h>
+
+#include "cluster/identity/witness_recovery.h"
+#include "cluster/region/removal.h"
+#include "cluster/sync/witness.h"
+#include "sites.h"
+#include "tests/unit/suite.h"
+
+enum { SPARE = WEST_OTHER, FUZZ_RUNS = 20000 };
+
+static struct sites s;
+static struct buf snapshot;
+
+static void open_sites(void)
+{
+    sites_open(&s, true);
+}
+
+static void close_sites(void)
+{
+    sites_close(&s);
+    buf_free(&snapshot);
+}
+
+static enum identity_status status_of(unsigned node)
+{
+    return identity_status(sites_core(&s, node));
+}
+
+static bool serves(unsigned node)
+{
+    return node_is_voter(sites_core(&s, node)->myself) && sites_core(&s, node)->ok;
+}
+
+static void take_snapshot(unsigned node)
+{
+    sites_command(&s, node, CLUSTER_CMD_SAVECONFIG, "");
+    buf_append_slice(&snapshot, buf_slice(&world_node(s.world, node)->durable));
+}
+
+/* Raises the node's watermark, and lets its peers hear that. */
+static void outdate_snapshot(unsigned node)
+{
+    sites_command(&s, node, CLUSTER_CMD_SAVECONFIG, "");
+    sites_run(&s, 2 * (msec_t)SITES_TIMEOUT_MS);
+}
+
+static void start_from_snapshot(unsigned machine, unsigned original)
+{
+    world_lose(s.world, machine, WORLD_KILLED);
+    world_wipe(s.world, machine);
+    buf_append_slice(&world_node(s.world, machine)->durable, buf_slice(&snapshot));
+    s.nodes[machine] = s.nodes[original];
+    world_restart(s.world, machine);
+}
+
+static void isolate(unsigned node)
+{
+    bool side[NODES] = {false};
+
+    side[node] = true;
+    network_split(world_network(s.world), side);
+}
+
+static void expect_master_at(unsigned machine)
+{
+    sites_run(&s, SITES_SETTLE_MS);
+    ck_assert(serves(machine) && status_of(machine) == IDENTITY_STATUS_OK);
+    for (unsigned i = EAST + 1; i < EAST_EXTRA; i++)
+        ck_assert_uint_eq(world_node_at(sites_core(&s, i)->owner[0]->ip), machine);
+}
+
+/* ---- Clones ---- */
+
+START_TEST(clone__stays_out_after_its_original_has_died_until_an_operator_decides)
+{
+    take_snapshot(EAST);
+    start_from_snapshot(SPARE, EAST);
+    expect_master_at(EAST);
+    world_lose(s.world, EAST, WORLD_KILLED);
+    world_restart(s.world, SPARE);
+    sites_run(&s, SITES_SETTLE_MS);
+    ck_assert(status_of(SPARE) == IDENTITY_STATUS_COPY && !serves(SPARE));
+    ck_assert(!world_command(s.world, SPARE, CLUSTER_CMD_RESET, "soft").ok);
+    sites_command(&s, SPARE, CLUSTER_CMD_FAILOVER, "takeover");
+    expect_master_at(SPARE);
+}
+END_TEST
+
+START_TEST(clone__of_a_frozen_original_waits_for_it)
+{
+    take_snapshot(EAST);
+    world_freeze(s.world, EAST, SITES_TIMEOUT_MS / 2);
+    start_from_snapshot(SPARE, EAST);
+    expect_master_at(EAST);
+    ck_assert_int_eq(status_of(SPARE), IDENTITY_STATUS_COPY);
+}
+END_TEST
+
+START_TEST(clone__that_starts_together_with_its_original_leaves_one_node)
+{
+    take_snapshot(EAST);
+    world_lose(s.world, EAST, WORLD_KILLED);
+    start_from_snapshot(SPARE, EAST);
+    sites_run(&s, (msec_t)_i * _i * 10);
+    world_restart(s.world, EAST);
+    sites_run(&s, SITES_SETTLE_MS);
+    ck_assert((status_of(EAST) == IDENTITY_STATUS_COPY) != (status_of(SPARE) == IDENTITY_STATUS_COPY));
+    expect_master_at(status_of(EAST) == IDENTITY_STATUS_COPY ? SPARE : EAST);
+}
+END_TEST
+
+START_TEST(clone__that_is_old_does_not_displace_an_original_that_is_down)
+{
+    take_snapshot(EAST);
+    outdate_snapshot(EAST);
+    world_lose(s.world, EAST, WORLD_KILLED);
+    start_from_snapshot(SPARE, EAST);
+    sites_run(&s, 3 * (msec_t)SITES_SETTLE_MS);
+    ck_assert(status_of(SPARE) == IDENTITY_STATUS_ROLLED_BACK && !serves(SPARE));
+    world_restart(s.world, EAST);
+    expect_master_at(EAST);
+    ck_assert_int_eq(status_of(SPARE), IDENTITY_STATUS_COPY);
+}
+END_TEST
+
+START_TEST(original__that_thaws_after_its_clone_has_taken_its_place_gives_up)
+{
+    take_snapshot(EAST);
+    world_freeze(s.world, EAST, 2 * (msec_t)SITES_SETTLE_MS);
+    start_from_snapshot(SPARE, EAST);
+    sites_run(&s, 2 * (msec_t)SITES_SETTLE_MS);
+    expect_master_at(SPARE);
+    ck_assert_int_eq(status_of(EAST), IDENTITY_STATUS_COPY);
+}
+END_TEST
+
+/* ---- Rollbacks ---- */
+
+START_TEST(rollback__is_found_after_restarts_without_a_network)
+{
+    take_snapshot(EAST);
+    outdate_snapshot(EAST);
+    s.nodes[WEST].offset += 100;
+    isolate(EAST);
+    start_from_snapshot(EAST, EAST);
+    for (int i = 0; i < 3; i++) {
+        sites_run(&s, SITES_SETTLE_MS);
+        sites_command(&s, EAST, CLUSTER_CMD_SAVECONFIG, "");
+        world_restart(s.world, EAST);
+    }
+    sites_heal(&s);
+    ck_assert(status_of(EAST) == IDENTITY_STATUS_ROLLED_BACK && !serves(EAST));
+    sites_command(&s, EAST, CLUSTER_CMD_FAILOVER, "takeover");
+    expect_master_at(EAST);
+}
+END_TEST
+
+START_TEST(rollback__of_a_master_to_its_time_as_a_replica_causes_an_ordinary_failover)
+{
+    sites_add_replica(&s, EAST_EXTRA, EAST);
+    take_snapshot(EAST_EXTRA);
+    sites_command(&s, EAST_EXTRA, CLUSTER_CMD_FAILOVER, "takeover");
+    expect_master_at(EAST_EXTRA);
+    start_from_snapshot(EAST_EXTRA, EAST_EXTRA);
+    expect_master_at(EAST);
+    ck_assert(sites_follows(&s, EAST_EXTRA, EAST) && status_of(EAST_EXTRA) == IDENTITY_STATUS_OK);
+}
+END_TEST
+
+START_TEST(rollback__of_a_witness_keeps_it_silent_until_the_others_have_sent_their_promises)
+{
+    struct sync_member master;
+    struct sync_record record;
+
+    ck_assert(sync_member_set(&master, slice_str(world_node(s.world, EAST + 1)->id), 1));
+    sync_record_init(&record, sites_core(&s, EAST + 1)->myself->shard_id, 1, &master);
+    ck_assert(sync_record_add_witness(&record, world_node(s.world, EAST)->id));
+    ck_assert(sync_record_add_witness(&record, world_node(s.world, EAST + 2)->id));
+    take_snapshot(EAST);
+    witness_entry(sites_core(&s, EAST + 2), &record)->promise = 7;
+    outdate_snapshot(EAST);
+    isolate(EAST + 2);
+    start_from_snapshot(EAST, EAST);
+    sites_run(&s, 2 * (msec_t)SITES_SETTLE_MS);
+    world_restart(s.world, EAST);
+    sites_run(&s, SITES_SETTLE_MS);
+    ck_assert(!witness_recovery_allows(sites_core(&s, EAST), &record));
+    sites_heal(&s);
+    ck_assert(witness_recovery_allows(sites_core(&s, EAST), &record));
+    ck_assert_uint_eq(witness_entry(sites_core(&s, EAST), &record)->promise, 7);
+}
+END_TEST
+
+/* ---- Removals ---- */
+
+START_TEST(removal__reaches_a_node_that_was_down_and_ends_with_a_meet)
+{
+    world_lose(s.world, EAST + 1, WORLD_KILLED);
+    sites_command_on(&s, EAST, CLUSTER_CMD_FORGET, WEST);
+    sites_run(&s, 2 * (msec_t)BLACKLIST_TTL_MS);
+    world_restart(s.world, EAST + 1);
+    sites_run(&s, SITES_SETTLE_MS);
+    for (unsigned i = EAST; i < WEST; i++)
+        ck_assert_ptr_null(sites_view(&s, i, WEST));
+    sites_meet(&s, EAST, WEST);
+    sites_run(&s, SITES_SETTLE_MS);
+    for (unsigned i = EAST; i < WEST; i++)
+        ck_assert(removal_is_member(sites_core(&s, i), world_node(s.world, WEST)->id));
+}
+END_TEST
+
+START_TEST(removal__is_not_undone_by_meeting_a_region_that_was_promoted)
+{
+    sites_cut(&s);
+    sites_activate(&s, WEST, SHARDS);
+    for (unsigned i = WEST; i < EAST_EXTRA; i++)
+        sites_command_on(&s, EAST, CLUSTER_CMD_FORGET, i);
+    sites_run(&s, 2 * (msec_t)BLACKLIST_TTL_MS);
+    sites_heal(&s);
+    sites_meet(&s, EAST, WEST);
+    sites_run(&s, SITES_SETTLE_MS);
+    for (unsigned i = EAST; i < WEST; i++)
+        ck_assert(serves(i) && sites_core(&s, i)->generation == 1);
+}
+END_TEST
+
+START_TEST(removal__by_a_standby_that_was_cut_off_costs_the_active_region_no_node)
+{
+    sites_cut(&s);
+    sites_command_on(&s, WEST, CLUSTER_CMD_FORGET, EAST + 1);
+    sites_run(&s, 2 * (msec_t)BLACKLIST_TTL_MS);
+    sites_heal(&s);
+    ck_assert(removal_is_member(sites_core(&s, EAST), world_node(s.world, EAST + 1)->id));
+    ck_assert(removal_is_member(sites_core(&s, WEST), world_node(s.world, EAST + 1)->id));
+}
+END_TEST
+
+START_TEST(removal__keeps_the_newest_entries_of_a_full_list)
+{
+    struct cluster *c = sites_core(&s, EAST);
+    char name[CLUSTER_NAME_SIZE], version[CLUSTER_NAME_SIZE];
+
+    for (unsigned i = 0; i < 2 * REMOVALS_MAX; i++) {
+        snprintf(name, sizeof name, "removed-%040u", i);
+        snprintf(version, sizeof version, "%u", 2 * i + 1);
+        ck_assert(removal_load(c, slice_str(name), slice_str(version)));
+    }
+    sites_run(&s, SITES_TIMEOUT_MS);
+    for (unsigned i = 0; i < 2 * REMOVALS_MAX; i++) {
+        snprintf(name, sizeof name, "%040u", i);
+        ck_assert(removal_has(sites_core(&s, WEST), name) == (i >= REMOVALS_MAX));
+    }
+}
+END_TEST
+
+/* ---- Outside bytes ---- */
+
+/* A prefix of the text, with a few random bytes. */
+static void mutate(struct rng *rng, struct slice text, struct buf *out)
+{
+    buf_clear(out);
+    buf_append(out, text.data, 1 + rng_below(rng, text.size));
+    for (uint64_t left = rng_below(rng, 4); left > 0; left--) {
+        const uint8_t byte = (uint8_t)rng_next(rng);
+
+        out->data[rng_below(rng, out->size)] = byte;
+    }
+}
+
+START_TEST(note__with_random_damage_is_refused_or_written_again_with_the_same_meaning)
+{
+    enum { HEAD = 8 };
+    const struct identity_note valid = {1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12};
+    struct buf first = {0}, bytes = {0};
+    struct rng rng;
+
+    rng_seed(&rng, suite_seed(1));
+    identity_note_write(&valid, &first);
+    for (unsigned i = 0; i < FUZZ_RUNS; i++) {
+        struct identity_note a, b;
+
+        mutate(&rng, slice_of(first.data + HEAD, first.size - HEAD), &bytes);
+        a = i == 0 ? valid : identity_note_read(buf_slice(&bytes));
+        buf_clear(&bytes);
+        identity_note_write(&a, &bytes);
+        b = identity_note_read(slice_of(bytes.data + HEAD, bytes.size - HEAD));
+        ck_assert(a.run == b.run && a.flags == b.flags && a.verdict == b.verdict && a.addressee == b.addressee && a.rival == b.rival &&
+                  a.rival_echo == b.rival_echo && a.history == b.history && a.log_end == b.log_end &&
+                  watermark_compare(&a.own, &b.own) == 0 && watermark_compare(&a.remembered, &b.remembered) == 0);
+    }
+    buf_free(&first);
+    buf_free(&bytes);
+}
+END_TEST
+
+START_TEST(removals__with_random_damage_leave_a_list_that_survives_a_restart)
+{
+    struct buf valid = {0}, bytes = {0};
+    struct rng rng;
+    size_t count;
+
+    rng_seed(&rng, suite_seed(1));
+    buf_append_format(&valid, " removed-%040d 3400000000001 removed-%040d 4611686018427387902", 1, 2);
+    for (unsigned i = 0; i < FUZZ_RUNS; i++) {
+        mutate(&rng, buf_slice(&valid), &bytes);
+        removal_on_message(sites_core(&s, EAST), sites_view(&s, EAST, EAST + 1), buf_slice(&bytes));
+    }
+    count = sites_core(&s, EAST)->region->removals.count;
+    sites_command(&s, EAST, CLUSTER_CMD_SAVECONFIG, "");
+    world_restart(s.world, EAST);
+    ck_assert(count > 2 && sites_core(&s, EAST)->region->removals.count == count);
+    buf_free(&valid);
+    buf_free(&bytes);
+}
+END_TEST
+
+int main(void)
+{
+    TCase *tests = tcase_create("identity");
+
+    tcase_add_checked_fixture(tests, open_sites, close_sites);
+    tcase_add_test(tests, clone__stays_out_after_its_original_has_died_until_an_operator_decides);
+    tcase_add_test(tests, clone__of_a_frozen_original_waits_for_it);
+    tcase_add_loop_test(tests, clone__that_starts_together_with_its_original_leaves_one_node, 0, 8);
+    tcase_add_test(tests, clone__that_is_old_does_not_displace_an_original_that_is_down);
+    tcase_add_test(tests, original__that_thaws_after_its_clone_has_taken_its_place_gives_up);
+    tcase_add_test(tests, rollback__is_found_after_restarts_without_a_network);
+    tcase_add_test(tests, rollback__of_a_master_to_its_time_as_a_replica_causes_an_ordinary_failover);
+    tcase_add_test(tests, rollback__of_a_witness_keeps_it_silent_until_the_others_have_sent_their_promises);
+    tcase_add_test(tests, removal__reaches_a_node_that_was_down_and_ends_with_a_meet);
+    tcase_add_test(tests, removal__is_not_undone_by_meeting_a_region_that_was_promoted);
+    tcase_add_test(tests, removal__by_a_standby_that_was_cut_off_costs_the_active_region_no_node);
+    tcase_add_test(tests, removal__keeps_the_newest_entries_of_a_full_list);
+    tcase_add_test(tests, note__with_random_damage_is_refused_or_written_again_with_the_same_meaning);
+    tcase_add_test(tests, removals__with_random_damage_leave_a_list_that_survives_a_restart);
+    return suite_run("identity", tests);
+}
