@@ -1,5 +1,8 @@
 """The manual's procedures work as they are written. Each test builds the manual's cluster or group, and follows pages on it."""
+import shutil
+
 from harness import manual
+from harness.certificates import certificate
 from harness.procedures import Site, blocks, section
 from harness.runner import equal, skip, test
 from harness.server import subject_is_redis
@@ -29,10 +32,12 @@ PROCEDURES = {
     "passwords": ("users.md", "Change a password"),
     "sync on": ("sync-replication.md", "Turn it on"),
     "sync off": ("sync-replication.md", "Turn it off"),
+    "secret": ("cluster-secret.md", "Turn on or change the secret"),
     "tls": ("tls.md", "Turn on TLS"),
     "certificate": ("tls.md", "Replace a certificate"),
     "group prepare": ("groups.md", "Prepare the nodes"),
     "group start": ("groups.md", "Start the group"),
+    "group tls": ("groups.md", "Turn on TLS"),
     "group fail over": ("groups.md", "Planned failover"),
     "group restart": ("groups.md", "Restart or upgrade a group"),
     "group setting": ("groups.md", "Change a setting"),
@@ -71,8 +76,9 @@ def set_up(site: Site) -> None:
     site.run(f"seq {KEYS} | sed 's/.*/SET key& value/' | redis-cli -c -h 10.0.0.1 | grep -cx OK", str(KEYS))
 
 
-def check_keys(site: Site) -> None:
-    site.run("redis-cli $TLS --cluster-only-masters --cluster call 10.0.0.1:6379 KEYS 'key*' | grep -o 'key[0-9][0-9]*' | wc -l", str(KEYS))
+def check_keys(site: Site, port: int = 6379) -> None:
+    site.run(f"redis-cli $TLS --cluster-only-masters --cluster call 10.0.0.1:{port} KEYS 'key*' | grep -o 'key[0-9][0-9]*' | wc -l",
+             str(KEYS))
 
 
 def wait_for_failover(site: Site, replica: int) -> None:
@@ -132,9 +138,9 @@ def _() -> None:
 def _() -> None:
     with new_site() as site:
         set_up(site)
-        for name in ("monitor", "go live", "upgrade", "passwords", "tls", "certificate"):
+        for name in ("monitor", "go live", "upgrade", "passwords", "secret", "tls", "certificate"):
             site.follow(*PROCEDURES[name])
-        check_keys(site)
+        check_keys(site, 7379)
 
 
 @test("an operator who follows the manual turns on synchronous replication, upgrades the cluster, and turns it off", seconds=400)
@@ -159,6 +165,18 @@ def _() -> None:
         for name in ("fail over", "restart", "setting", "prepare", "add", "remove", "replace"):
             site.follow(*PROCEDURES["group " + name], each=[4])
         site.run("redis-cli -h 10.0.0.4 -n 3 DBSIZE", f"(integer) {KEYS}")
+
+
+@test("an operator who follows the manual turns on TLS in a replica group", seconds=400)
+def _() -> None:
+    tls = certificate()
+    with new_site() as site:
+        set_up_group(site)
+        for folder in (site.terminal.work, *(site.machines[number].with_own_paths("/etc/cairn") for number in (1, 2, 3))):
+            for name, option in (("ca.crt", "tls_ca_cert_file"), ("node.crt", "tls_cert_file"), ("node.key", "tls_key_file")):
+                shutil.copy(tls[option], f"{folder}/{name}")
+        site.follow(*PROCEDURES["group tls"], each=[1, 2, 3])
+        site.run("redis-cli $TLS -h 10.0.0.3 -p 7380 -n 3 DBSIZE", f"(integer) {KEYS}")
 
 
 @test("an operator who follows the manual recovers a replica group, makes it a standalone server, and converts that again", seconds=400)
