@@ -20,6 +20,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <openssl/modes.h>
 
 #define MAGIC "CA1"
 
@@ -31,7 +32,8 @@ enum label { HELLO = 'H', WELCOME = 'W', CONFIRMATION = 'C', REFUSAL = 'R', CONN
 enum side { CONNECTOR, ACCEPTOR, SIDES };
 
 struct direction {
-    EVP_CIPHER_CTX *cipher;
+    EVP_CIPHER_CTX *aes;
+    GCM128_CONTEXT *gcm;
     uint64_t sequence;
 };
 
@@ -78,15 +80,30 @@ static void derive(const struct bus_auth *a, enum label label, uint8_t out[BUS_K
     check(HMAC(EVP_sha256(), a->key.bytes, BUS_KEY_BYTES, input, sizeof input, out, NULL) != NULL);
 }
 
-static EVP_CIPHER_CTX *new_cipher(const struct bus_auth *a, enum label label)
+static void encrypt_block(const unsigned char in[16], unsigned char out[16], const void *direction)
 {
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    int size;
+
+    check(EVP_EncryptUpdate(((const struct direction *)direction)->aes, out, &size, in, 16) == 1 && size == 16);
+}
+
+/* OpenSSL's GCM is called directly, because EVP looks up parameters by name for every message, which an idle node would notice. */
+static void direction_init(struct direction *d, const struct bus_auth *a, enum label label)
+{
     uint8_t key[BUS_KEY_BYTES];
 
     derive(a, label, key);
-    check(cipher != NULL && EVP_EncryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key, NULL) == 1);
+    d->aes = EVP_CIPHER_CTX_new();
+    check(d->aes != NULL && EVP_EncryptInit_ex(d->aes, EVP_aes_256_ecb(), NULL, key, NULL) == 1);
     OPENSSL_cleanse(key, sizeof key);
-    return cipher;
+    d->gcm = CRYPTO_gcm128_new(d, encrypt_block);
+    check(d->gcm != NULL);
+}
+
+static void direction_fini(struct direction *d)
+{
+    CRYPTO_gcm128_release(d->gcm);
+    EVP_CIPHER_CTX_free(d->aes);
 }
 
 /* ---- The handshake ---- */
@@ -140,8 +157,8 @@ void bus_auth_free(struct bus_auth *a)
 {
     if (a == NULL)
         return;
-    EVP_CIPHER_CTX_free(a->sending.cipher);
-    EVP_CIPHER_CTX_free(a->receiving.cipher);
+    direction_fini(&a->sending);
+    direction_fini(&a->receiving);
     OPENSSL_cleanse(a, sizeof *a);
     free(a);
 }
@@ -171,8 +188,8 @@ static enum err read_record(struct bus_auth *a, const struct bus_keys *keys, con
         return err_set(ERR_INVALID, "the peer has not proved that it knows the cluster-secret");
     if (connects)
         write_record(a, CONFIRMATION, out);
-    a->sending.cipher = new_cipher(a, connects ? CONNECTOR_KEY : ACCEPTOR_KEY);
-    a->receiving.cipher = new_cipher(a, connects ? ACCEPTOR_KEY : CONNECTOR_KEY);
+    direction_init(&a->sending, a, connects ? CONNECTOR_KEY : ACCEPTOR_KEY);
+    direction_init(&a->receiving, a, connects ? ACCEPTOR_KEY : CONNECTOR_KEY);
     a->is_ready = true;
     return OK;
 }
@@ -214,15 +231,13 @@ const struct bus_key *bus_auth_key(const struct bus_auth *a)
 static void next_tag(struct direction *d, struct slice message, uint8_t tag[BUS_TAG_BYTES])
 {
     uint8_t iv[IV_BYTES] = {0};
-    int size;
 
     for (size_t i = 0; i < sizeof d->sequence; i++)
         iv[i] = (uint8_t)(d->sequence >> (8 * i));
     d->sequence++;
-    check(EVP_EncryptInit_ex(d->cipher, NULL, NULL, NULL, iv) == 1);
-    check(EVP_EncryptUpdate(d->cipher, NULL, &size, message.data, (int)message.size) == 1);
-    check(EVP_EncryptFinal_ex(d->cipher, tag, &size) == 1);
-    check(EVP_CIPHER_CTX_ctrl(d->cipher, EVP_CTRL_AEAD_GET_TAG, BUS_TAG_BYTES, tag) == 1);
+    CRYPTO_gcm128_setiv(d->gcm, iv, sizeof iv);
+    check(CRYPTO_gcm128_aad(d->gcm, message.data, message.size) == 0);
+    CRYPTO_gcm128_tag(d->gcm, tag, BUS_TAG_BYTES);
 }
 
 void bus_auth_sign(struct bus_auth *a, struct buf *message)

@@ -89,6 +89,18 @@ START_TEST(bus_auth__refuses_its_own_messages_and_its_own_proof)
 }
 END_TEST
 
+/* The expected tag is from `openssl mac GMAC`, with the key and the IV that docs/internals/bus-security.md describes. */
+START_TEST(bus_auth__makes_the_tag_that_other_versions_expect)
+{
+    static const char expected[] = "\x1f\x6c\x17\xa2\xf5\xf1\xcd\x35\x1f\xf7\xb4\xef\x4c\x17\xa5\x63";
+    struct buf stream = {0};
+
+    (void)pair_record(false, &stream);
+    ck_assert(memcmp(stream.data + stream.size - BUS_TAG_BYTES, expected, BUS_TAG_BYTES) == 0);
+    buf_free(&stream);
+}
+END_TEST
+
 int main(void)
 {
     TCase *t = tcase_create("bus_auth");
@@ -99,5 +111,6 @@ int main(void)
     tcase_add_loop_test(t, bus_auth__refuses_the_recording_of_another_link, 0, 2);
     tcase_add_loop_test(t, bus_auth__refuses_a_repeated_or_early_message, 0, 2);
     tcase_add_loop_test(t, bus_auth__refuses_its_own_messages_and_its_own_proof, 0, 2);
+    tcase_add_test(t, bus_auth__makes_the_tag_that_other_versions_expect);
     return suite_run("bus_auth", t);
 }
