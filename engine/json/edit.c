@@ -59,7 +59,7 @@ static int order_of(size_t a, size_t b)
 
 /*
  * At one offset, insertions come before the edit that removes the bytes there. Where an inner container ends, its own new children come
- * before those of the outer one. The rest only makes the order total.
+ * before those of the outer one. Of two removals, the one that contains the other comes first. The rest only makes the order total.
  */
 static int by_place(const void *left, const void *right)
 {
@@ -69,6 +69,10 @@ static int by_place(const void *left, const void *right)
         return order_of(a->at, b->at);
     if ((a->remove == 0) != (b->remove == 0))
         return order_of(a->remove, b->remove);
+    if (a->remove != b->remove)
+        return order_of(b->remove, a->remove);
+    if (a->remove > 0 && a->anchor != b->anchor)
+        return order_of(a->anchor, b->anchor);
     return a->anchor != b->anchor ? order_of(b->anchor, a->anchor) : order_of(a->with.at, b->with.at);
 }
 

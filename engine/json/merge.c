@@ -1,7 +1,6 @@
 /*
  * merge.c - RFC 7396. The result is no deeper than the deeper of the two, which bounds the recursion.
  */
-#include "base/array.h"
 #include "engine/json/edit.h"
 #include "engine/json/members.h"
 #include "engine/json/parse.h"
@@ -109,8 +108,7 @@ static enum err merge_matches(struct merging *m, const uint8_t *within, struct j
         struct json_edits inner = {0};
         size_t before = e->bytes.size;
 
-        while (m->next < m->last && m->document + m->next->value == v)
-            m->next++;
+        m->next++;
         result = merge_matches(m, v, &inner);
         if (result == OK && inner.count > 0 && (result = json_edits_settle(&inner, v)) == OK) {
             buf_clear(&target);
@@ -131,20 +129,14 @@ static enum err merge_matches(struct merging *m, const uint8_t *within, struct j
     return result;
 }
 
-static int by_value(const void *left, const void *right)
-{
-    const struct json_match *a = left, *b = right;
-
-    return (a->value > b->value) - (a->value < b->value);
-}
-
 enum err json_edit_merge(struct json_edits *e, const uint8_t *document, struct buf *matches, const uint8_t *patch)
 {
-    size_t count = json_matches_count(matches);
+    size_t count;
 
+    json_matches_sort(matches);
+    count = json_matches_count(matches);
     if (count == 0)
         return OK;
-    array_sort(matches->data, count, sizeof(struct json_match), by_value);
     TRY(merge_matches(&(struct merging){document, patch, json_matches_at(matches, 0), json_matches_at(matches, count), 0}, document, e));
     if (e->count == 0)
         json_edit_touch(e);

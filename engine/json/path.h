@@ -54,6 +54,9 @@ static inline const struct json_match *json_matches_at(const struct buf *matches
     return (const struct json_match *)(const void *)matches->data + i;
 }
 
+/* Puts the matches into the order of the document, and removes repetitions. */
+void json_matches_sort(struct buf *matches);
+
 enum json_path_end { JSON_PATH_ENDS_IN_NAME, JSON_PATH_ENDS_IN_INDEX, JSON_PATH_NOT_DEFINITE };
 
 /*

@@ -7,6 +7,7 @@
 #include "engine/json/path_priv.h"
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "engine/json/pattern.h"
 
 #include <stdlib.h>
@@ -265,4 +266,25 @@ enum err json_path_find(const struct json_path *p, const uint8_t *document, stru
         buf_free(&s.root_matches);
     }
     return s.work >= 0 ? OK : err_set(ERR_INVALID, "JSON Path error: the path takes too much work, or selects more than 4000000 values");
+}
+
+static int by_value(const void *left, const void *right)
+{
+    const struct json_match *a = left, *b = right;
+
+    return (a->value > b->value) - (a->value < b->value);
+}
+
+void json_matches_sort(struct buf *matches)
+{
+    struct json_match *all = (struct json_match *)(void *)matches->data;
+    size_t count = json_matches_count(matches), kept = 1;
+
+    if (count < 2)
+        return;
+    array_sort(all, count, sizeof *all, by_value);
+    for (size_t i = 1; i < count; i++)
+        if (all[i].value != all[kept - 1].value)
+            all[kept++] = all[i];
+    matches->size = kept * sizeof *all;
 }

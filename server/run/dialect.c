@@ -11,7 +11,7 @@
 
 enum { REDISJSON_8 = 80000 };
 
-const struct dialect dialect_standard = {JSON_DIALECT_REDIS, {0.01, 100, 2, 2, 1024, 20, 1}};
+const struct dialect dialect_standard = {.json = JSON_DIALECT_REDIS, .filters = {0.01, 100, 2, 2, 1024, 20, 1}};
 
 static const char *const directives[FILTER_DEFAULTS] = {"bf-error-rate",   "bf-initial-size",   "bf-expansion-factor", "cf-bucket-size",
                                                         "cf-initial-size", "cf-max-iterations", "cf-expansion-factor"};

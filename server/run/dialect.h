@@ -35,6 +35,7 @@ enum filter_default {
 struct dialect {
     enum json_dialect json;
     double filters[FILTER_DEFAULTS];
+    bool is_foreign; /* the commands were first run by a server other than Cairn; this is neither compared nor part of the text */
 };
 
 /* Commands set these bits in session.dialect_notes. */

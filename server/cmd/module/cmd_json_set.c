@@ -5,6 +5,7 @@
 #include "server/cmd/module/json_call.h"
 #include "server/run/command.h"
 #include "server/run/oversize.h"
+#include "server/run/session.h"
 
 enum condition { ALWAYS, IF_ABSENT, IF_PRESENT };
 
@@ -257,10 +258,34 @@ static enum err del(struct json_call *j) /* JSON.DEL key [path] */
     return reply_int(c, j->path.is_root ? 1 : (int64_t)j->edits.count);
 }
 
+static bool is_nonzero_number(const uint8_t *v)
+{
+    return json_is_number(v) && json_double(v) != 0;
+}
+
+/* Whether the match is an array that begins with a nonzero number which is selected too. The matches are sorted and distinct. */
+static bool begins_with_selected_number(const struct json_call *j, size_t match)
+{
+    const uint8_t *v = json_call_value(j, match);
+
+    return *v == JSON_ARRAY && json_first(v) < json_end(v) && match + 1 < json_call_count(j) &&
+           json_call_value(j, match + 1) == json_first(v) && is_nonzero_number(json_first(v));
+}
+
+static bool repeats_own_log(const struct call *c)
+{
+    return txn_is_replay(c->txn) && !c->session->is_loader && (c->session->dialect == NULL || !c->session->dialect->is_foreign);
+}
+
+/*
+ * Versions up to 0.8.1 did not empty an array that begins with a selected number, and later commands in their logs depend on that. So the
+ * command keeps that meaning in Cairn's log. Where the two meanings may differ, the new document is logged instead.
+ */
 static enum err clear(struct json_call *j) /* JSON.CLEAR key [path] */
 {
     const struct json_run zero = {0, JSON_HEAD_BYTES};
     const uint8_t *document;
+    bool is_ambiguous = false;
 
     if (j->c->argc > 3)
         return reply_arity(j->c);
@@ -271,16 +296,22 @@ static enum err clear(struct json_call *j) /* JSON.CLEAR key [path] */
     TRY(json_call_find(j, json_call_path_word(j, 2)));
     document = json_call_document(j);
     json_put_integer(&j->edits.bytes, 0);
+    json_matches_sort(&j->matches);
     for (size_t i = 0; i < json_call_count(j); i++) {
         const uint8_t *v = json_call_value(j, i);
 
+        if (begins_with_selected_number(j, i)) {
+            if (repeats_own_log(j->c))
+                continue;
+            is_ambiguous = true;
+        }
         if (json_is_container(v))
             json_edit_splice(&j->edits, document, v, json_first(v), json_end(v), (struct json_run){0}, -(int64_t)json_count(v));
-        else if (json_is_number(v) && json_double(v) != 0)
+        else if (is_nonzero_number(v))
             json_edit_replace(&j->edits, document, v, zero);
     }
     TRY(json_document_prepare(&j->document, &j->edits));
-    TRY(json_call_apply(j, "json.clear"));
+    TRY(is_ambiguous ? json_call_apply_and_log(j, "json.clear") : json_call_apply(j, "json.clear"));
     return reply_int(j->c, (int64_t)j->edits.count);
 }
 

@@ -4,6 +4,7 @@
 #include "server/cmd/module/json_call.h"
 
 #include "engine/json/parse.h"
+#include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/work_budget.h"
 #include "server/run/registry.h"
 #include "server/run/session.h"
@@ -132,10 +133,12 @@ enum err json_call_apply_and_log(struct json_call *j, const char *event)
     struct buf value = {0}, text = {0};
     enum err e = json_document_preview(&j->document, &j->edits, &value);
 
-    if (e == OK && (e = json_call_apply(j, event)) == OK) {
+    if (e == OK) {
         json_print(&(struct json_printer){.out = &text}, value.data);
-        TXN_EFFECT(j->c->txn, j->document.o, SLICE_LITERAL("JSON.SET"), obj_key(j->document.o), SLICE_LITERAL("$"), buf_slice(&text));
+        e = txn_frame_check(j->c->txn, text.size);
     }
+    if (e == OK && (e = json_call_apply(j, event)) == OK)
+        TXN_EFFECT(j->c->txn, j->document.o, SLICE_LITERAL("JSON.SET"), obj_key(j->document.o), SLICE_LITERAL("$"), buf_slice(&text));
     buf_free(&value);
     buf_free(&text);
     return e;

@@ -198,6 +198,7 @@ enum err repl_dialect_ask(struct repl_wire *w, const struct repl_peer_history *m
     if (e != OK)
         return e == ERR_BUSY ? OK : e; /* PSYNC usually gets the same error, and reports it */
     r->dialect.master = q.found;
+    r->dialect.master.dialect.is_foreign = q.found.has_modules || (master->known && !master->is_cairn);
     r->dialect.unstable = q.unstable;
     if (wal_tail(r->wal) > 0 && has_missed_change(r)) {
         log_event(LOG_NOTICE, "stream_dialect_changed: the master's modules or their settings have changed, so a full sync follows");
