@@ -240,6 +240,8 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     progress_loop_end();
     tls_reload_stop(&m.tls_reload);
     watchdog_stop(watchdog);
+    if (e == OK && (atomic_load(&n->shutdown) & SHUTDOWN_NOW) == 0)
+        proxy_drain(proxy, config_int(n->config, "shutdown-timeout") * 1000);
     proxy_close(proxy);
     commit_gate_stop(n->commit_gate);
     http_stop(http);

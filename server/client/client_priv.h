@@ -44,6 +44,7 @@ struct client {
 
     /* Under the registry's lock */
     char *texts[4]; /* enum client_text; NULL: empty */
+    char *forwarder; /* the ID of the node that forwards it; NULL: none is known */
     struct client *previous, *next;
     bool listed;
     bool is_disconnected; /* the socket has been shut down or closed, so fence.c must leave its number alone */

@@ -163,6 +163,7 @@ void client_unref(struct client *c)
     for (size_t i = 0; i < sizeof c->texts / sizeof c->texts[0]; i++)
         free(c->texts[i]);
     free(LOAD(c->origin));
+    free(c->forwarder);
     free(c);
 }
 

@@ -125,6 +125,17 @@ void peer_reset_on_close(int fd)
     setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
 }
 
+void peer_discard_input(int fd)
+{
+    char bytes[16 << 10];
+    int unread = 0;
+    ssize_t got;
+
+    (void)ioctl(fd, FIONREAD, &unread);
+    while (unread > 0 && (got = recv(fd, bytes, sizeof bytes, MSG_DONTWAIT)) > 0)
+        unread -= (int)got;
+}
+
 bool peer_has_all(int fd)
 {
     int unacknowledged = 0;

@@ -23,6 +23,9 @@ bool peer_parse(struct slice text, char address[64], bool *is_loopback);
 /* Closing the socket will discard what has not been sent, and leave neither side in TIME_WAIT. */
 void peer_reset_on_close(int fd);
 
+/* Drops what a TCP socket has received. Closing it with unread input would reset it, and discard the output that is still queued. */
+void peer_discard_input(int fd);
+
 /* Whether the peer's kernel has acknowledged all that was written. */
 bool peer_has_all(int fd);
 

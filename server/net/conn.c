@@ -32,7 +32,7 @@ void conn_watch(struct conn *c)
         return;
     if (conn_may_read(c))
         events |= UV_READABLE;
-    if (c->state == CONN_BLOCKED)
+    if (c->state == CONN_BLOCKED && !c->ends_after_wait)
         events |= UV_DISCONNECT;
     if (conn_output_pending(c) > c->held_bytes && !c->to_flush)
         events |= UV_WRITABLE;
@@ -53,13 +53,32 @@ void conn_watch(struct conn *c)
         uv_poll_start(&c->poll, events, on_poll);
 }
 
+/*
+ * A node that forwards a client still reads after it has closed its sending side. The wait may just have been served, and earlier replies
+ * may still be held. Both can contain elements that have been removed from their keys.
+ */
+static void end_blocked(struct conn *c)
+{
+    if (!client_is_proxied(c->client)) {
+        conn_close(c);
+        return;
+    }
+    c->ends_after_wait = true;
+    conn_unblock(c, WAITING_CLOSED);
+    conn_watch(c);
+}
+
 static void on_poll(uv_poll_t *handle, int status, int events)
 {
     struct conn *c = handle->data;
 
     worker_fresh(c->worker);
-    if (status < 0 || (events & UV_DISCONNECT) != 0) {
+    if (status < 0) {
         conn_close(c);
+        return;
+    }
+    if ((events & UV_DISCONNECT) != 0) {
+        end_blocked(c);
         return;
     }
     if ((events & UV_WRITABLE) != 0)
@@ -151,6 +170,8 @@ void conn_close(struct conn *c)
     /* Otherwise each short connection would block a port of the forwarding node for a minute, and that node would run out of ports. */
     if (LOAD(c->client->origin) != NULL && peer_has_all(c->fd))
         peer_reset_on_close(c->fd);
+    else if (client_is_proxied(c->client))
+        peer_discard_input(c->fd);
     tls_free(c->tls);
     c->tls = NULL;
     client_forget_socket(c->client);
@@ -167,8 +188,12 @@ void conn_close(struct conn *c)
 
 void conn_close_soon(struct conn *c)
 {
+    if (c->state == CONN_BLOCKED) {
+        end_blocked(c);
+        return;
+    }
     conn_close_after_reply(c);
-    if (c->state == CONN_BLOCKED || conn_output_pending(c) == 0)
+    if (conn_output_pending(c) == 0)
         conn_close(c);
     else
         worker_flush_later(c->worker, c);
@@ -189,7 +214,7 @@ void conn_open(struct worker *w, int fd, unsigned flags, void *tls)
     c->client->conn = c;
     client_set_flag(c->client, (enum client_flag)flags, true);
     if ((flags & CLIENT_FLAG_PROXY) != 0)
-        client_set_proxied(c->client, NULL);
+        client_set_proxied(c->client);
     session_init(&c->session, w->node, c->client);
     c->session.tls = tls != NULL;
     c->session.ipv6 = local_address[0] == '[';

@@ -135,7 +135,7 @@ static void resume(struct conn *c)
         return;
     }
     conn_note(c);
-    if (c->session.close_after_reply)
+    if (c->session.close_after_reply || c->ends_after_wait)
         conn_close_after_reply(c);
     if (conn_wants_flush(c))
         worker_flush_later(c->worker, c);

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/spool.h"
 #include "persistence/wal.h"
+#include "server/client/proxied.h"
 #include "server/net/tls.h"
 #include "server/node/node_priv.h"
 
@@ -340,10 +341,10 @@ static void count_received(struct conn *c, size_t got)
     c->wide = got >= SLOT_BYTES;
 }
 
-/* A client that has closed only its sending side still gets the replies that wait for the log. */
+/* A client that has closed only its sending side still gets the replies that wait for the log. One of a proxy port gets all. */
 static void end_of_input(struct conn *c)
 {
-    if (c->held_bytes == 0) {
+    if ((client_is_proxied(c->client) ? conn_output_pending(c) : c->held_bytes) == 0) {
         conn_close(c);
         return;
     }

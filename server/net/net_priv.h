@@ -87,6 +87,7 @@ struct conn {
     size_t unknown;     /* counted of it while it has not authenticated: conn_unknown.c */
     msec_t taken_ms;    /* when the client last took some of its output; 0: it never had to be looked at */
     bool closing; /* after the output is written */
+    bool ends_after_wait; /* it is closed when its blocked request has been cancelled or answered */
     bool dead;    /* the socket is closed; waits for its handles, or for its session to come back */
     bool timed; /* the timer runs for a blocked command */
     bool delivered_early; /* the wait was over before the pool thread said that it had begun */

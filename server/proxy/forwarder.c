@@ -36,9 +36,12 @@ static void follow(struct forwarder *f, const struct proxy_route *route)
     bool is_same = old->way == route->way && strcmp(old->master_id, route->master_id) == 0;
 
     f->upstream.route = *route;
+    if (is_same && route->is_stopping)
+        visit_all(f, &f->open, tunnel_step);
     if (is_same)
         return;
     f->retry_ms = 0;
+    f->upstream.omits_own_id = false;
     upstream_forget_address(&f->upstream);
     visit_all(f, &f->open, tunnel_leave_master);
     visit_all(f, &f->timed, tunnel_leave_master);

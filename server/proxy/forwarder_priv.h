@@ -19,7 +19,7 @@ enum tunnel_state {
     TUNNEL_CONNECTING,
     TUNNEL_INTRODUCING,
     TUNNEL_OPEN,
-    TUNNEL_DRAINING, /* the master has hung up, and the client has not taken its last replies yet */
+    TUNNEL_DRAINING, /* the master has hung up or this node is stopping, and the client has not taken its last replies yet */
     TUNNEL_CLOSED,   /* it is freed after the turn, because further events of the turn may point to it */
 };
 

@@ -29,6 +29,8 @@ enum introduction introduction_judge(const struct buf *replies, bool logs_in, st
             return INTRODUCTION_CLIENT_REFUSED;
         if (begins_with(*error, "TRYAGAIN "))
             return INTRODUCTION_NOT_MASTER;
+        if (left == 1 && begins_with(*error, "ERR syntax error"))
+            return INTRODUCTION_OLDER_MASTER;
         if (first_error.data == NULL)
             first_error = *error;
         *error = first_error;

@@ -14,6 +14,7 @@ enum introduction {
     INTRODUCTION_INCOMPLETE,
     INTRODUCTION_ACCEPTED,       /* the connection has lost the node's rights, so the client's bytes may pass */
     INTRODUCTION_NOT_MASTER,     /* the peer is not the master of that term, or not yet */
+    INTRODUCTION_OLDER_MASTER,   /* it does not know the last argument, which is this node's ID */
     INTRODUCTION_CLIENT_REFUSED, /* by maxclients or protected mode; the client may see the error */
     INTRODUCTION_NODE_REFUSED,   /* the login has failed, or the replies make no sense; the error is for the log */
 };

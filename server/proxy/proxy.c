@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "server/client/clients.h"
@@ -25,7 +26,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
-enum { FORWARDERS_MAX = 8, TICK_MS = 100 };
+enum { FORWARDERS_MAX = 8, TICK_MS = 100, DRAIN_POLL_MS = 2 };
 
 struct proxy {
     /* Set once */
@@ -42,9 +43,11 @@ struct proxy {
     uv_timer_t timer;
     struct listener *listener; /* NULL: the node has no proxy port */
     struct proxy_route route;
+    char reachable[GROUP_VIEW_NODES_MAX][GROUP_VIEW_ID_SIZE]; /* the IDs of the nodes that were reachable in the last view */
+    unsigned reachable_count;
 
     /* Any thread */
-    atomic_bool stopping, listening;
+    atomic_bool draining, stopping, listening;
     _Atomic uint64_t accepted;
     struct forwarder_figures figures;
 };
@@ -70,8 +73,35 @@ static void set_listening(struct proxy *p, bool wanted)
         return;
     if (listens)
         log_event(LOG_NOTICE, "proxy_port_opened");
-    else
+    else if (!p->route.is_stopping)
         log_event(LOG_WARNING, "proxy_port_closed: this node has no majority or no master");
+}
+
+static bool is_reachable(const struct group_view *view, const char *id)
+{
+    for (unsigned i = 0; i < view->node_count; i++)
+        if (strcmp(view->nodes[i].id, id) == 0)
+            return view->nodes[i].reachable;
+    return false;
+}
+
+/*
+ * A machine that loses power closes no connection, and its blocked clients would go on taking jobs. Clients that a node forwards after it
+ * has become unreachable are kept, because they prove that it is running.
+ */
+static void close_clients_of_lost_nodes(struct proxy *p, const struct group_view *view)
+{
+    for (unsigned i = 0; i < p->reachable_count; i++) {
+        uint64_t count = is_reachable(view, p->reachable[i]) ? 0 : clients_close_forwarded(node_clients(p->node), p->reachable[i]);
+
+        if (count > 0)
+            log_event(LOG_WARNING, "proxy_clients_dropped node=%s clients=%" PRIu64 ": the node that forwarded them is unreachable",
+                      p->reachable[i], count);
+    }
+    p->reachable_count = 0;
+    for (unsigned i = 0; i < view->node_count; i++)
+        if (view->nodes[i].reachable)
+            memcpy(p->reachable[p->reachable_count++], view->nodes[i].id, GROUP_VIEW_ID_SIZE);
 }
 
 /* This also runs at each tick, so it finds a client that reached a worker just after the node lost its term. */
@@ -81,11 +111,13 @@ static void follow_group(struct proxy *p)
 
     group_view_get(p->node, &view);
     proxy_route_from(&view, &p->route);
-    set_listening(p, p->route.way != PROXY_CLOSED);
+    p->route.is_stopping = atomic_load(&p->draining);
+    set_listening(p, p->route.way != PROXY_CLOSED && !p->route.is_stopping);
     for (size_t i = 0; i < p->forwarder_count; i++)
         forwarder_set_route(p->forwarders[i], &p->route);
     if (p->route.way != PROXY_SERVE)
         clients_close_proxied(node_clients(p->node));
+    close_clients_of_lost_nodes(p, &view);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -203,6 +235,28 @@ enum err proxy_open(struct proxy *p, struct workers *workers)
         e = thread_start(&p->thread, "proxy", run, p);
     p->has_thread = e == OK;
     return e == OK ? OK : err_context(e, "proxy-port");
+}
+
+/* A forwarder counts a tunnel in its new state before it takes it off the old one, so none is missed in this order. */
+static uint64_t clients_left(struct proxy *p)
+{
+    const uint64_t waiting = atomic_load(&p->figures.waiting);
+
+    return waiting + atomic_load(&p->figures.forwarded);
+}
+
+void proxy_drain(struct proxy *p, msec_t timeout_ms)
+{
+    const msec_t deadline_ms = clock_steady_ms() + timeout_ms;
+
+    if (p == NULL || !p->has_thread)
+        return;
+    atomic_store(&p->draining, true);
+    uv_async_send(&p->wake);
+    while ((atomic_load(&p->listening) || clients_left(p) > 0) && clock_steady_ms() < deadline_ms)
+        clock_nap_ms(DRAIN_POLL_MS);
+    if (clients_left(p) > 0)
+        log_event(LOG_WARNING, "shutdown_replies_undelivered clients=%" PRIu64, clients_left(p));
 }
 
 void proxy_close(struct proxy *p)

@@ -7,6 +7,7 @@
 #define CAIRN_SERVER_PROXY_PROXY_H
 
 #include "base/err.h"
+#include "base/types.h"
 
 struct node;
 struct proxy;
@@ -20,6 +21,12 @@ struct proxy *proxy_new(struct node *n);
 
 /* Binds the ports, after ports_open. They listen only while the group can serve. */
 enum err proxy_open(struct proxy *p, struct workers *workers) WARN_UNUSED;
+
+/*
+ * Stops accepting clients and passing on requests, and waits until the forwarded clients have their replies. Replication must still run,
+ * because the master holds those replies until this node has acknowledged the writes.
+ */
+void proxy_drain(struct proxy *p, msec_t timeout_ms);
 
 /* Closes the ports and the forwarded connections, before the workers stop. Call it even if proxy_open has failed or was not called. */
 void proxy_close(struct proxy *p);

@@ -135,11 +135,16 @@ static bool copy(struct pump_end *from, struct pump_end *to, struct pump_space *
     return true;
 }
 
+void pump_end_requests(struct pump *p)
+{
+    p->client.input_ended = true;
+}
+
 enum pump_state pump_run(struct pump *p, struct pump_space *space)
 {
     bool is_busy = copy(&p->client, &p->master, space, &space->request_bytes);
 
-    if (p->client.input_ended && !p->master.output_ended)
+    if (p->client.input_ended && !p->master.output_ended && p->master.unsent == NULL)
         end_output(&p->master);
     is_busy |= copy(&p->master, &p->client, space, &space->reply_bytes);
     if (p->master.input_ended || p->client.output_ended)

@@ -65,6 +65,9 @@ enum pump_state {
     PUMP_ENDED,
 };
 
+/* Passes on no further input of the client, as if it had closed its sending side. */
+void pump_end_requests(struct pump *p);
+
 enum pump_state pump_run(struct pump *p, struct pump_space *space);
 
 #endif

@@ -5,6 +5,7 @@
  *     node's rights, and it can be replaced without losing or repeating a byte.
  * (2) An open tunnel never gets another connection to a master.
  * (3) A TLS client has shown its certificate before the master hears of it.
+ * (4) When this node stops, a client receives the reply to every request that the master has executed.
  */
 #include "base/alloc.h"
 #include "base/log.h"
@@ -50,9 +51,9 @@ static void set_state(struct forwarder *f, struct tunnel *t, enum tunnel_state s
     if (from != to) {
         TAILQ_REMOVE(from, t, by_state);
         TAILQ_INSERT_TAIL(to, t, by_state);
-        atomic_fetch_sub(gauge_of(f, t->state), 1);
         if (state != TUNNEL_CLOSED)
             atomic_fetch_add(gauge_of(f, state), 1);
+        atomic_fetch_sub(gauge_of(f, t->state), 1);
     }
     t->state = state;
 }
@@ -150,15 +151,25 @@ static void hand_to_worker(struct forwarder *f, struct tunnel *t)
 
 static void forward(struct forwarder *f, struct tunnel *t)
 {
+    const bool is_stopping = f->upstream.route.is_stopping;
+    const struct pump_end *client = &t->pump.client;
     uint64_t replied = f->space.reply_bytes;
-    enum pump_state state = pump_run(&t->pump, &f->space);
+    enum pump_state state;
 
+    if (is_stopping) {
+        pump_end_requests(&t->pump);
+        peer_discard_input(client->fd); /* a client may read only after it has written its whole pipeline */
+    }
+    state = pump_run(&t->pump, &f->space);
+    /* A request that meets a closed socket resets it, which would discard the replies that are still queued there. */
+    if (state == PUMP_ENDED && is_stopping && !client->output_ended && !peer_has_all(client->fd))
+        state = PUMP_WAITS;
     set_busy(f, t, state == PUMP_BUSY);
-    if (state != PUMP_ENDED && t->pump.master.hung_up && (t->state == TUNNEL_OPEN || f->space.reply_bytes != replied)) {
+    if (state != PUMP_ENDED && (t->pump.master.hung_up || is_stopping) && (t->state == TUNNEL_OPEN || f->space.reply_bytes != replied)) {
         t->deadline_ms = f->now_ms + DRAIN_MS;
         set_state(f, t, TUNNEL_DRAINING);
     }
-    if (state == PUMP_ENDED || (t->state == TUNNEL_DRAINING && f->now_ms >= t->deadline_ms))
+    if (state == PUMP_ENDED || (t->state == TUNNEL_DRAINING && !is_stopping && f->now_ms >= t->deadline_ms))
         finish(f, t);
 }
 
@@ -244,6 +255,10 @@ static void await_replies(struct forwarder *f, struct tunnel *t)
         buf_free(&t->replies);
         set_state(f, t, TUNNEL_OPEN);
         break;
+    case INTRODUCTION_OLDER_MASTER:
+        f->upstream.omits_own_id = true;
+        try_again(f, t, error);
+        break;
     case INTRODUCTION_NOT_MASTER:
         try_again(f, t, error);
         break;
@@ -274,7 +289,7 @@ static void approach(struct forwarder *f, struct tunnel *t)
     enum proxy_way way = f->upstream.route.way;
 
     t->missed_master |= way == PROXY_WAIT;
-    if (has_left(t)) {
+    if (has_left(t) || f->upstream.route.is_stopping) {
         reset_master(f, t);
         finish(f, t);
     } else if (way == PROXY_SERVE) {
@@ -304,7 +319,7 @@ static void shake_hands(struct forwarder *f, struct tunnel *t)
     if (client->readable) {
         t->deadline_ms = f->now_ms + WAIT_NODE_TIMEOUTS * f->upstream.route.node_timeout_ms;
         set_state(f, t, TUNNEL_WAITING);
-    } else if (!may_go_on || f->now_ms >= t->deadline_ms || f->upstream.route.way == PROXY_CLOSED) {
+    } else if (!may_go_on || f->now_ms >= t->deadline_ms || f->upstream.route.way == PROXY_CLOSED || f->upstream.route.is_stopping) {
         finish(f, t);
     }
 }

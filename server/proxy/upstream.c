@@ -43,6 +43,8 @@ void proxy_route_from(const struct group_view *view, struct proxy_route *out)
         memcpy(out->group_id, view->id, sizeof out->group_id);
         memcpy(out->master_id, master->id, sizeof out->master_id);
         memcpy(out->host, master->host, sizeof out->host);
+        if (view->myself != GROUP_VIEW_NOBODY)
+            memcpy(out->own_id, view->nodes[view->myself].id, sizeof out->own_id);
         out->port = master->port;
         out->tls_port = master->tls_port;
     }
@@ -129,6 +131,9 @@ bool upstream_introduce(const struct upstream *u, int client_fd, struct buf *req
 
     snprintf(term, sizeof term, "%" PRIu64, u->route.term);
     peer_addresses(client_fd, address, local_address);
-    WORDS_STR(requests, "PROXY", "CLIENT", term, address, u->route.group_id);
+    if (u->omits_own_id || u->route.own_id[0] == '\0')
+        WORDS_STR(requests, "PROXY", "CLIENT", term, address, u->route.group_id);
+    else
+        WORDS_STR(requests, "PROXY", "CLIENT", term, address, u->route.group_id, u->route.own_id);
     return logs_in;
 }

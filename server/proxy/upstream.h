@@ -22,9 +22,11 @@ enum proxy_way {
 struct proxy_route {
     enum proxy_way way;
     msec_t node_timeout_ms;
+    bool is_stopping; /* this node passes on no further requests, but still delivers the replies */
     /* The rest is zero unless the way is PROXY_FORWARD. */
     uint64_t term;
     char group_id[GROUP_VIEW_ID_SIZE], master_id[GROUP_VIEW_ID_SIZE], host[GROUP_VIEW_HOST_SIZE];
+    char own_id[GROUP_VIEW_ID_SIZE];
     uint16_t port, tls_port;
 };
 
@@ -37,6 +39,7 @@ struct upstream {
     struct sockaddr_storage address; /* of route.host; AF_UNSPEC: it has to be looked up */
     unsigned address_number;         /* changes whenever the address is forgotten */
     msec_t asked_ms;                 /* when the lookup began; 0: it has not */
+    bool omits_own_id;               /* the master is of version 0.8.1 or older, and refuses it */
 };
 
 void upstream_init(struct upstream *u, struct node *n);

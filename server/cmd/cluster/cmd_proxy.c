@@ -11,22 +11,15 @@
 #include "server/run/command.h"
 #include "server/run/session.h"
 
-static bool is_own_group(struct node *n, struct slice id)
-{
-    struct group_view view;
-
-    group_view_get(n, &view);
-    return slice_equal(id, slice_str(view.id));
-}
-
-static enum err proxy(struct call *c) /* PROXY CLIENT term address [group-id] */
+static enum err proxy(struct call *c) /* PROXY CLIENT term address [group-id [node-id]] */
 {
     struct session *s = c->session;
-    char address[64];
+    char address[64], node_id[GROUP_VIEW_ID_SIZE] = "";
+    struct group_view view;
     bool is_loopback;
     uint64_t term;
 
-    if (!slice_is(c->argv[1], "client") || c->argc > 5)
+    if (!slice_is(c->argv[1], "client") || c->argc > 6)
         return reply_syntax(c);
     if (!node_is_group(c->node))
         return reply_error(c, "ERR This instance is not in a replica group");
@@ -36,13 +29,19 @@ static enum err proxy(struct call *c) /* PROXY CLIENT term address [group-id] */
         return ERR_NOT_INTEGER;
     if (!peer_parse(c->argv[3], address, &is_loopback))
         return reply_error(c, "ERR The client's address must be IP:PORT");
-    if (term == 0 || term != group_view_own_term(c->node) || (c->argc == 5 && !is_own_group(c->node, c->argv[4])))
+    if (c->argc == 6 && c->argv[5].size != sizeof node_id - 1)
+        return reply_error(c, "ERR The node's ID must have %zu characters", sizeof node_id - 1);
+    if (c->argc == 6)
+        memcpy(node_id, c->argv[5].data, c->argv[5].size);
+    group_view_get(c->node, &view);
+    if (term == 0 || term != group_view_own_term(c->node) || (c->argc >= 5 && !slice_equal(c->argv[4], slice_str(view.id))))
         return reply_error(c, "TRYAGAIN This node is not the master of that term");
     /* The forwarding node has checked this too, but a witness does not know the master's users. */
     if (!is_loopback && listener_is_protected(c->node))
         return reply_error(c, "%s", LISTENER_DENIED);
     session_reset(s);
-    client_set_proxied(s->client, address);
+    client_set_forwarded(s->client,
+                         &(struct client_forwarding){.address = address, .node_id = node_id, .node_timeout_ms = view.node_timeout_ms});
     return reply_ok(c);
 }
 
