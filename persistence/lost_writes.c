@@ -10,6 +10,8 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/num.h"
+#include "base/words.h"
+#include "engine/set/slot/cause.h"
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
@@ -20,22 +22,26 @@
 #include <string.h>
 #include <time.h>
 
-#define PREFIX "lost-writes-"
 #define SUFFIX ".resp"
 #define ASIDE "lost-writes.tmp"
 
 enum { CHUNK_BYTES = 1 << 20, STAMP_BYTES = 16 /* 20261121T121314Z */, DB_NONE = -1 };
 
+static const struct file_kind {
+    const char *prefix;
+    enum cause cause;
+} writes = {"lost-writes-", CAUSE_CLIENT}, imports = {"lost-imports-", CAUSE_IMPORT};
+
 /* ---- Names ---- */
 
 /* Whether it is one of our files; its number of commands. */
-static bool name_parse(const char *name, uint64_t *commands)
+static bool name_parse(const struct file_kind *kind, const char *name, uint64_t *commands)
 {
     size_t size = strlen(name), end = size - strlen(SUFFIX), at = end;
     int64_t number = 0;
 
-    if (size >= LOST_WRITES_NAME_MAX || size < strlen(PREFIX) + STAMP_BYTES + strlen(SUFFIX) ||
-        strncmp(name, PREFIX, strlen(PREFIX)) != 0 || strcmp(name + end, SUFFIX) != 0)
+    if (size >= LOST_WRITES_NAME_MAX || size < strlen(kind->prefix) + STAMP_BYTES + strlen(SUFFIX) ||
+        strncmp(name, kind->prefix, strlen(kind->prefix)) != 0 || strcmp(name + end, SUFFIX) != 0)
         return false;
     while (at > 0 && name[at - 1] != '-')
         at--;
@@ -52,6 +58,7 @@ static void range_text(char out[96], const char *replid, lsn_t from, lsn_t to)
 }
 
 struct listing {
+    const struct file_kind *kind;
     struct vfs *vfs;
     const char *dir;
     const char *range;               /* to be found; NULL */
@@ -65,7 +72,7 @@ static void name_keep(void *context, const char *name)
     struct listing *l = context;
     uint64_t commands;
 
-    if (name_parse(name, &commands))
+    if (name_parse(l->kind, name, &commands))
         buf_append(&l->names, name, strlen(name) + 1);
 }
 
@@ -76,7 +83,7 @@ static enum err list_one(struct listing *l, const char *name)
 
     if (e != OK)
         return e == ERR_NOT_FOUND ? OK : e; /* deleted since it was listed */
-    (void)name_parse(name, &commands);
+    (void)name_parse(l->kind, name, &commands);
     l->sum.files++;
     l->sum.commands += commands;
     l->sum.bytes += bytes;
@@ -84,7 +91,7 @@ static enum err list_one(struct listing *l, const char *name)
         snprintf(l->sum.last, sizeof l->sum.last, "%s", name);
     if (l->oldest[0] == '\0' || strcmp(name, l->oldest) < 0)
         snprintf(l->oldest, sizeof l->oldest, "%s", name);
-    if (l->range != NULL && strncmp(name + strlen(PREFIX) + STAMP_BYTES, l->range, strlen(l->range)) == 0)
+    if (l->range != NULL && strncmp(name + strlen(l->kind->prefix) + STAMP_BYTES, l->range, strlen(l->range)) == 0)
         snprintf(l->found, sizeof l->found, "%s", name);
     return OK;
 }
@@ -101,7 +108,7 @@ static enum err list(struct listing *l)
 
 enum err lost_writes_sum(struct vfs *vfs, const char *dir, struct lost_writes_sum *out)
 {
-    struct listing l = {.vfs = vfs, .dir = dir};
+    struct listing l = {.kind = &writes, .vfs = vfs, .dir = dir};
 
     TRY(list(&l));
     *out = l.sum;
@@ -111,14 +118,15 @@ enum err lost_writes_sum(struct vfs *vfs, const char *dir, struct lost_writes_su
 enum err lost_writes_bound(struct vfs *vfs, const char *dir, uint64_t bytes_max)
 {
     for (;;) {
-        struct listing l = {.vfs = vfs, .dir = dir};
+        struct listing w = {.kind = &writes, .vfs = vfs, .dir = dir}, i = {.kind = &imports, .vfs = vfs, .dir = dir};
         char path[VFS_PATH_MAX];
 
-        TRY(list(&l));
-        if (l.sum.bytes <= bytes_max || l.sum.files < 2)
+        TRY(list(&w));
+        TRY(list(&i));
+        if (w.sum.bytes + i.sum.bytes <= bytes_max || (w.sum.files < 2 && i.sum.files == 0))
             return OK;
-        log_event(LOG_WARNING, "lost_writes_removed file=%s/%s", dir, l.oldest);
-        vfs_path(path, dir, l.oldest);
+        vfs_path(path, dir, i.sum.files > 0 ? i.oldest : w.oldest);
+        log_event(LOG_WARNING, "lost_writes_removed file=%s", path);
         TRY(vfs->unlink(vfs->context, path));
     }
 }
@@ -126,6 +134,7 @@ enum err lost_writes_bound(struct vfs *vfs, const char *dir, uint64_t bytes_max)
 /* ---- Frames as commands ---- */
 
 struct output {
+    enum cause cause;
     struct vfs *vfs;
     int handle;
     struct buf chunk;
@@ -184,17 +193,65 @@ static uint64_t frame_commands(const struct frame *f, int *db)
     return own > 0 ? own : local > 0; /* local ones are what one command of a primary came to */
 }
 
+/* Takes the next command from the front of *rest. */
+static bool command_take(struct slice *rest, struct slice *command, struct slice *name)
+{
+    const struct slice before = *rest;
+    struct slice word;
+    uint64_t count;
+
+    if (!words_take_head(rest, &count) || count == 0 || !words_take(rest, name))
+        return false;
+    while (--count > 0)
+        if (!words_take(rest, &word))
+            return false;
+    *command = slice_of(before.data, before.size - rest->size);
+    return true;
+}
+
+struct selection {
+    bool is_marked; /* the frame has the mark of a slot move; the rest counts only then */
+    uint64_t commands, bytes;
+};
+
+/*
+ * Finds the commands with one cause, and appends them to `out` unless that is NULL. It reads the text and not the table, in which a
+ * replica may have a whole transaction as one effect.
+ */
+static struct selection frame_select(const struct frame *f, enum cause wanted, struct buf *out)
+{
+    struct selection found = {0};
+    enum cause cause = CAUSE_CLIENT;
+
+    for (struct slice rest = f->text, command, name; command_take(&rest, &command, &name);) {
+        const bool is_frame = slice_is(name, "multi") || slice_is(name, "exec") || slice_is(name, "select");
+
+        if (cause_parse(command, &cause)) {
+            found.is_marked = true;
+        } else if (is_frame || cause == wanted) {
+            found.commands += !is_frame;
+            found.bytes += command.size;
+            if (out != NULL)
+                buf_append_slice(out, command);
+        }
+    }
+    return found;
+}
+
 static enum err frame_put(struct output *o, const struct frame *f)
 {
     int db = frame_last_db(f);
     uint64_t of_libraries = frame_of_libraries(f), commands = frame_commands(f, &db) + of_libraries;
+    const struct selection selected = frame_select(f, o->cause, NULL);
     char number[16];
     int n;
 
+    if (selected.is_marked || o->cause != CAUSE_CLIENT)
+        commands = selected.commands;
     if (commands == 0)
         return OK;
     o->commands += commands;
-    if (o->cut || o->written + o->chunk.size + f->text.size + 64 > o->bytes_max) {
+    if (o->cut || o->written + o->chunk.size + (selected.is_marked ? selected.bytes : f->text.size) + 64 > o->bytes_max) {
         o->cut = true;
         return OK;
     }
@@ -202,7 +259,10 @@ static enum err frame_put(struct output *o, const struct frame *f)
         n = snprintf(number, sizeof number, "%d", db);
         buf_append_format(&o->chunk, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", n, number);
     }
-    buf_append_slice(&o->chunk, f->text);
+    if (selected.is_marked)
+        (void)frame_select(f, o->cause, &o->chunk);
+    else
+        buf_append_slice(&o->chunk, f->text);
     o->db = frame_last_db(f);
     o->of_databases += frame_of_databases(f) + of_libraries;
     return o->chunk.size >= CHUNK_BYTES ? output_flush(o) : OK;
@@ -217,14 +277,17 @@ static enum err frames_put(struct output *o, struct wal_reader *reader)
         TRY(frame_put(o, &f));
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
+    if (o->commands == 0)
+        return OK;
     TRY(output_flush(o));
     return o->vfs->sync(o->vfs->context, o->handle);
 }
 
-static enum err write_aside(struct vfs *vfs, struct wal_reader *reader, const char *path, uint64_t bytes_max,
+static enum err write_aside(const struct listing *l, struct wal_reader *reader, const char *path, uint64_t bytes_max,
                             struct lost_writes *out)
 {
-    struct output o = {.vfs = vfs, .bytes_max = bytes_max, .db = DB_NONE};
+    struct vfs *vfs = l->vfs;
+    struct output o = {.cause = l->kind->cause, .vfs = vfs, .bytes_max = bytes_max, .db = DB_NONE};
     enum err e;
 
     TRY(vfs->open(vfs->context, path, VFS_CREATE, &o.handle));
@@ -249,17 +312,18 @@ static void stamp_text(char out[STAMP_BYTES + 1], msec_t now_ms)
     check(strftime(out, STAMP_BYTES + 1, "%Y%m%dT%H%M%SZ", &t) == STAMP_BYTES);
 }
 
-static enum err save(struct vfs *vfs, struct wal_reader *reader, const char *dir, const char *range, uint64_t bytes_max,
-                     struct lost_writes *out)
+static enum err save(const struct listing *l, struct wal_reader *reader, uint64_t bytes_max, struct lost_writes *out)
 {
+    struct vfs *vfs = l->vfs;
+    const char *dir = l->dir;
     char aside[VFS_PATH_MAX], path[VFS_PATH_MAX], stamp[STAMP_BYTES + 1], text[512];
     enum err e;
 
     vfs_path(aside, dir, ASIDE);
-    e = write_aside(vfs, reader, aside, bytes_max, out);
+    e = write_aside(l, reader, aside, bytes_max, out);
     if (e == OK && out->commands > 0) {
         stamp_text(stamp, vfs->now_ms(vfs->context));
-        snprintf(out->name, sizeof out->name, PREFIX "%s%s%" PRIu64 SUFFIX, stamp, range, out->commands);
+        snprintf(out->name, sizeof out->name, "%s%s%s%" PRIu64 SUFFIX, l->kind->prefix, stamp, l->range, out->commands);
         vfs_path(path, dir, out->name);
         e = vfs->rename(vfs->context, aside, path);
         return e == OK ? vfs->sync_dir(vfs->context, dir) : e;
@@ -280,10 +344,8 @@ static const char *last_writer(const struct history *h, lsn_t tail)
     return replid;
 }
 
-enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max,
-                          struct lost_writes *out)
+static enum err find_or_save(struct listing l, struct wal *wal, lsn_t from, uint64_t bytes_max, struct lost_writes *out)
 {
-    struct listing l = {.vfs = vfs, .dir = dir};
     struct lost_writes found = {0};
     struct wal_reader *reader;
     struct wal_figures w;
@@ -300,14 +362,14 @@ enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn
     e = list(&l);
     if (e == OK && l.found[0] != '\0') {
         snprintf(found.name, sizeof found.name, "%s", l.found);
-        (void)name_parse(found.name, &found.commands);
-        e = atomic_file_size(vfs, dir, found.name, &found.bytes);
+        (void)name_parse(l.kind, found.name, &found.commands);
+        e = atomic_file_size(l.vfs, l.dir, found.name, &found.bytes);
     } else if (e == OK && from < w.tail) {
         e = wal_write(wal);
         if (e == OK)
             e = wal_reader_open(wal, found.late ? w.first : from, &reader);
         if (e == OK) {
-            e = save(vfs, reader, dir, range, bytes_max, &found);
+            e = save(&l, reader, bytes_max, &found);
             wal_reader_close(reader);
         }
     }
@@ -316,4 +378,19 @@ enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn
     if (e == OK)
         *out = found;
     return e;
+}
+
+enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max, struct lost_writes *out)
+{
+    return find_or_save((struct listing){.kind = &writes, .vfs = vfs, .dir = dir}, wal, from, bytes_max, out);
+}
+
+enum err lost_writes_save_imports(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max,
+                                  struct lost_writes *out)
+{
+    struct lost_writes_sum taken;
+
+    TRY(lost_writes_sum(vfs, dir, &taken));
+    bytes_max -= taken.bytes < bytes_max ? taken.bytes : bytes_max;
+    return find_or_save((struct listing){.kind = &imports, .vfs = vfs, .dir = dir}, wal, from, bytes_max, out);
 }

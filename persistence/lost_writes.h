@@ -6,6 +6,9 @@
  * The file holds the commands of the positions from .. to as RESP, as they were sent to replicas, with a SELECT in front where
  * the database changes: `redis-cli --pipe` would run them again. Pings and other marks that change nothing are left out.
  * A file has its name only when it is whole and durable. All files together are bounded: the oldest go first.
+ *
+ * The changes of slot moves are left out too (engine/set/slot/cause.h), because they would delete or revert keys that no client has
+ * changed. Imported keys go to a file lost-imports-... of the same form: if their source has deleted them, these are the last copies.
  */
 #ifndef CAIRN_PERSISTENCE_LOST_WRITES_H
 #define CAIRN_PERSISTENCE_LOST_WRITES_H
@@ -36,13 +39,18 @@ struct lost_writes {
 enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max,
                           struct lost_writes *out) WARN_UNUSED;
 
+/* The same for the keys that slot moves have imported. They get what the files of clients' writes leave of bytes_max. */
+enum err lost_writes_save_imports(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max,
+                                  struct lost_writes *out) WARN_UNUSED;
+
+/* Of the files of clients' writes. */
 struct lost_writes_sum {
     uint64_t files, commands, bytes;
     char last[LOST_WRITES_NAME_MAX]; /* the newest; "" */
 };
 enum err lost_writes_sum(struct vfs *vfs, const char *dir, struct lost_writes_sum *out) WARN_UNUSED;
 
-/* Removes the oldest files until all have at most bytes_max; the newest stays. */
+/* Removes the oldest files, beginning with the imports, until all have at most bytes_max. The newest file of clients' writes stays. */
 enum err lost_writes_bound(struct vfs *vfs, const char *dir, uint64_t bytes_max) WARN_UNUSED;
 
 #endif

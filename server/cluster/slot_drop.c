@@ -17,6 +17,7 @@
 #include "engine/set/copy/range.h"
 #include "engine/set/set.h"
 #include "engine/set/slot/journal.h"
+#include "engine/set/txn/commit.h"
 #include "engine/set/txn/overwrite.h"
 #include "engine/set/txn/txn.h"
 
@@ -78,6 +79,7 @@ static enum err round_of(struct slot_drop *d, slot_t slot, uint64_t *cursor, boo
         e = err_set(ERR_INVALID, "this node has become a replica");
         goto done;
     }
+    txn_set_cause(t, CAUSE_EXPORT);
     for (size_t at = 0; at < keys.bytes.size && e == OK;) {
         struct obj *o = NULL;
         uint32_t size;

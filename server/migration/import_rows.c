@@ -228,6 +228,7 @@ enum err arrive_rows(struct move *v, struct slice frame)
     TRY(move_rows_open(frame, &rows));
     if (v->landing == NULL)
         v->landing = landing_new(0);
+    landing_words(v->landing)->cause = CAUSE_IMPORT;
     while ((e = move_rows_next(&rows, &row, &record)) == OK)
         TRY(take(v, row, record));
     if (e != ERR_NOT_FOUND)

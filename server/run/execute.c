@@ -6,6 +6,7 @@
  *
  * Its parts: execute_keys.c, execute_check.c, execute_inside.c. The common case, one command with one key, allocates nothing.
  */
+#include "engine/set/txn/commit.h"
 #include "server/run/busy.h"
 #include "server/run/execute_priv.h"
 
@@ -195,6 +196,8 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         execute_abandon(x);
         return execute_hold(x, generation);
     }
+    if (__builtin_expect(s->arrival != NULL, 0))
+        txn_set_cause(x->txn, CAUSE_IMPORT);
     e = options.permits.writes ? txn_permit(x->txn, raw.size) : OK;
     if (__builtin_expect(e == OK, 1))
         e = execute_inside(x, s, command, argv, argc, raw, out);

@@ -24,7 +24,7 @@ uint64_t range_drop_keys_affordable(struct set *s);
 
 /*
  * Removes all keys of slots first, first + 1 .. at most last: as many as fit into RANGE_DROP_KEYS_MAX keys, one at least. Each
- * key is a DEL in the log; in the store it is one deletion of the range. *next: the first slot that was left; *keys: how many
+ * key is a DEL with CAUSE_EXPORT; in the store it is one deletion of the range. *next: the first slot that was left; *keys: how many
  * went; *end: the log position that makes it durable (unchanged if there was nothing). forbidden is asked with the slots
  * locked: true gives ERR_INVALID. ERR_RANGE: the first slot has more than RANGE_DROP_SLOT_KEYS_MAX keys; some must go otherwise
  * first.

@@ -245,7 +245,7 @@ enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsig
                     range_forbidden *forbidden, void *context)
 {
     struct space *space = set_space(s, db);
-    struct drop d = {.set = s, .space = space, .first = first, .script.db = (uint16_t)db};
+    struct drop d = {.set = s, .space = space, .first = first, .script = {.db = (uint16_t)db, .cause = CAUSE_EXPORT}};
     enum err e = OK;
 
     check(first <= last && last < SLOTS);

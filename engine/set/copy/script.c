@@ -75,6 +75,8 @@ size_t script_key(struct script *s, slot_t slot)
         s->frames[s->frame_count++] = (struct script_frame){.slot = slot, .text_at = s->text.size, .effect_first = s->effect_count};
         s->open = true;
         add_mark(s, MULTI_TEXT);
+        if (s->cause != CAUSE_CLIENT)
+            add_mark(s, cause_mark(s->cause));
     }
     return s->text.size;
 }

@@ -14,6 +14,7 @@
 #define CAIRN_ENGINE_SET_COPY_SCRIPT_H
 
 #include "base/buf.h"
+#include "engine/set/slot/cause.h"
 #include "engine/set/slot/journal.h"
 
 enum { SCRIPT_FRAME_BYTES = 64 << 10, SCRIPT_FRAME_EFFECTS = 512 }; /* a frame that has so much takes no further key */
@@ -32,10 +33,11 @@ struct script {
     struct script_frame *frames;
     size_t frame_count, frame_capacity;
     uint16_t db;
+    enum cause cause;
     bool open; /* the last frame is not whole */
 };
 
-/* A zeroed script is empty; db may be set. */
+/* A zeroed script is empty; db and cause may be set. */
 void script_clear(struct script *s);
 void script_free(struct script *s);
 

@@ -14,12 +14,14 @@
 #include "engine/set/cache/weight.h"
 #include "engine/set/slot/garbage.h"
 #include "engine/set/txn/bounds.h"
+#include "engine/set/txn/commit.h"
 #include "engine/set/txn/rename_priv.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { MULTI_BYTES = 15 }; /* *1\r\n$5\r\nMULTI\r\n, kept free in front of the text */
+enum { EXEC_BYTES = 14 };
 
 /* ---- Effects ---- */
 
@@ -35,12 +37,28 @@ static struct journal_effect *effect_add(struct txn *t, size_t bytes)
     return e;
 }
 
+void txn_set_cause(struct txn *t, enum cause cause)
+{
+    t->effects.cause = cause;
+}
+
+static void mark_cause(struct txn *t, unsigned db)
+{
+    const struct slice mark = cause_mark(t->effects.cause);
+
+    buf_append_slice(&t->effects.text, mark);
+    effect_add(t, mark.size)->db = (uint16_t)db;
+    t->effects.marks++;
+    t->effects.marked_cause = t->effects.cause;
+}
+
 static void text_begin(struct txn *t, unsigned db)
 {
     if (t->effects.count == t->lane.frame_effects) {
         t->effects.text.size = 0;
         buf_reserve(&t->effects.text, MULTI_BYTES);
         t->effects.text.size = MULTI_BYTES;
+        t->effects.marked_cause = CAUSE_CLIENT;
     } else if (t->effects.list[t->effects.count - 1].db != db) {
         char digits[8];
         int n = snprintf(digits, sizeof digits, "%u", db % 100000);
@@ -48,6 +66,8 @@ static void text_begin(struct txn *t, unsigned db)
 
         effect_add(t, words_append(&t->effects.text, words, 2))->db = (uint16_t)db;
     }
+    if (__builtin_expect(t->effects.cause != t->effects.marked_cause, 0))
+        mark_cause(t, db);
 }
 
 /* Gives the unbound changes of o (all, if o is NULL) to the effect that was added last. */
@@ -75,7 +95,7 @@ void txn_effect_room(struct txn *t, size_t bytes)
 {
     check(t->locks.slot_count == 0 && t->effects.count == 0);
     t->effects.text.size = 0;
-    (void)buf_reserve_pages(&t->effects.text, MULTI_BYTES + bytes);
+    (void)buf_reserve_pages(&t->effects.text, MULTI_BYTES + cause_mark(CAUSE_IMPORT).size + bytes + EXEC_BYTES);
     if (t->set->journal->room != NULL)
         t->set->journal->room(t->set->journal->context, bytes);
 }
@@ -139,6 +159,7 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
         txn_write_early(t, t->changes.touched[t->changes.touched_count - 1].o);
     t->command_changed = false;
     t->effects.of_command = 0;
+    t->effects.cause = CAUSE_CLIENT;
     t->memory.passing_bytes_max = UINT64_MAX;
 }
 
@@ -155,9 +176,9 @@ static struct slice text_finish(struct txn *t)
     if (commands < 2)
         return slice_of(t->effects.text.data + MULTI_BYTES, t->effects.text.size - MULTI_BYTES);
     memcpy(t->effects.text.data, "*1\r\n$5\r\nMULTI\r\n", MULTI_BYTES);
-    buf_append(&t->effects.text, "*1\r\n$4\r\nEXEC\r\n", 14);
+    buf_append(&t->effects.text, "*1\r\n$4\r\nEXEC\r\n", EXEC_BYTES);
     db = t->effects.list[t->effects.count - 1].db; /* before the list moves */
-    effect_add(t, 14)->db = db;
+    effect_add(t, EXEC_BYTES)->db = db;
     effect_add(t, 0);
     own = t->effects.list + t->lane.frame_effects;
     memmove(own + 1, own, (t->effects.count - t->lane.frame_effects - 1) * sizeof *own);

@@ -87,6 +87,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->replay_lsn = 0;
     t->work_ns = 0;
     t->size_hint = t->effects.marks = 0;
+    t->effects.cause = CAUSE_CLIENT;
     t->memory.loaded_bytes = t->memory.passing.size = t->memory.changed_bytes = t->memory.changed_count = t->memory.held_bytes =
         t->memory.long_read_bytes = t->memory.frame_bytes = 0;
     t->memory.value_growth = 0;

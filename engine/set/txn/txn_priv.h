@@ -4,6 +4,7 @@
 #ifndef CAIRN_ENGINE_SET_TXN_TXN_PRIV_H
 #define CAIRN_ENGINE_SET_TXN_TXN_PRIV_H
 
+#include "engine/set/slot/cause.h"
 #include "engine/set/txn/internal.h"
 #include "engine/set/txn/permit_priv.h"
 
@@ -76,6 +77,7 @@ struct txn_effects {
     size_t marks;       /* effects from txn_mark and txn_change_outside */
     txn_save *save;     /* of txn_change_outside; NULL: none */
     void *save_context;
+    enum cause cause, marked_cause; /* of the running command; of the last effect */
 };
 
 /* What it has done to objects and counts (change.c). */

@@ -25,12 +25,14 @@
 #include "base/words.h"
 #include "engine/set/slot/journal.h"
 #include "engine/set/txn/bounds.h"
+#include "engine/set/txn/commit.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cmd/cluster/migrate_stream.h"
 #include "server/cmd/common/args.h"
 #include "server/conf/config.h"
+#include "server/migration/move_open.h"
 #include "server/migration/move_target.h"
 #include "server/net/remote.h"
 #include "server/node/commit_gate.h"
@@ -81,6 +83,7 @@ struct migrate {
     const char *trouble; /* which step failed; NULL: none */
     uint64_t epoch; /* of the database when the batch was read */
     bool any;
+    bool moves_slot;   /* the slot was open when the command began */
     bool met_stranger; /* move_target.h */
     bool inside; /* a transaction, which holds the slots */
 };
@@ -480,6 +483,7 @@ static enum err forget_acknowledged(struct migrate *m)
     TRY(lock(m, keys, count));
     if (txn_database_epoch(m->x->txn) != m->epoch)
         return overtaken(m);
+    txn_set_cause(m->x->txn, m->moves_slot ? CAUSE_EXPORT : CAUSE_CLIENT);
     for (size_t i = 0; i < count; i++) {
         struct obj *o = NULL;
         enum err found = txn_write(m->x->txn, keys[i], OBJ_ANY, &o);
@@ -541,6 +545,7 @@ static enum err run(struct migrate *m)
     struct call *c = m->c;
 
     TRY(parse(m));
+    m->moves_slot = m->key_count > 0 && move_open_has_key(node_cluster(c->node), m->keys[0]);
     m->dialect = (enum rdb_dialect)config_int(node_config(c->node), "rdb-format");
     TRY(send_keys(m));
     if (m->unread.size > 0) {

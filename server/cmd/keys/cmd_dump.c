@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "engine/set/maintain/repair.h"
 #include "engine/set/object/usage.h"
+#include "engine/set/txn/commit.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/work_budget.h"
 #include "engine/type/common/placeholder.h"
@@ -21,6 +22,7 @@
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/ttl_base.h"
 #include "server/conf/config.h"
+#include "server/migration/move_open.h"
 #include "server/node/node.h"
 #include "server/run/command.h"
 #include "server/run/element_limit.h"
@@ -299,9 +301,21 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
     return reply_ok(c);
 }
 
+static enum err restore_asking(struct call *c)
+{
+    enum err e;
+
+    if (c->txn == NULL || txn_is_replay(c->txn) || !move_open_has_key(node_cluster(c->node), c->argv[1]))
+        return restore(c);
+    txn_set_cause(c->txn, CAUSE_IMPORT);
+    e = restore(c);
+    txn_set_cause(c->txn, CAUSE_CLIENT); /* a script may go on after an error */
+    return e;
+}
+
 static const struct command_binding rows[] = {
     {"dump", dump, ACCESS_ANY},
     {"restore", restore, ACCESS_ANY | COMMAND_PREPARES},
-    {"restore-asking", restore, ACCESS_ANY | COMMAND_PREPARES},
+    {"restore-asking", restore_asking, ACCESS_ANY | COMMAND_PREPARES},
 };
 const struct command_table cmd_dump_table = COMMAND_TABLE(rows);

@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "engine/set/set.h"
+#include "engine/set/slot/cause.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/txn.h"
@@ -205,15 +206,18 @@ static void apply_command(struct applier *a, const struct step *s)
     txn_release_loaded(a->x.txn);
 }
 
+/* FUNCTION has run already. Marks are repeated, because effects that differ from the master's would be logged in addition to them. */
 static void apply_step(struct applier *a, const struct step *s)
 {
+    enum cause cause;
+
     if (s->is_slot_command)
         apply_slot_command(a, s);
     else if (s->command == NULL)
         applier_refuse(a, s->argv[0], SLICE_LITERAL("unknown command"));
     else if (is_named(s, "replconf"))
         a->ack_now = true;
-    else if (is_function(s)) /* it has run already. Effects that differ from the master's would be logged in addition to them */
+    else if (is_function(s) || cause_parse(s->raw, &cause))
         txn_mark(a->x.txn, s->argv, s->argc);
     else if (!is_named(s, "ping"))
         apply_command(a, s);

@@ -102,6 +102,20 @@ void repl_lost_tick(struct repl *r)
     }
 }
 
+static enum err save_imports(struct repl *r, lsn_t branch)
+{
+    struct lost_writes saved;
+
+    if (!node_is_cluster(r->node))
+        return OK;
+    TRY(lost_writes_save_imports(vfs_posix(), r->wal, node_dir(r->node), branch, bytes_max(r), &saved));
+    if (saved.name[0] != '\0')
+        log_event(LOG_WARNING, "lost_imports_saved file=%s/%s commands=%llu bytes=%llu%s%s", node_dir(r->node), saved.name,
+                  (unsigned long long)saved.commands, (unsigned long long)saved.bytes, saved.cut ? " cut=1" : "",
+                  saved.late ? " late=1" : "");
+    return OK;
+}
+
 enum err repl_lost_save(struct repl *r, const struct repl_peer_history *primary)
 {
     lsn_t tail = wal_tail(r->wal), branch;
@@ -126,6 +140,7 @@ enum err repl_lost_save(struct repl *r, const struct repl_peer_history *primary)
                   node_dir(r->node), saved.name, (unsigned long long)branch, (unsigned long long)tail,
                   (unsigned long long)saved.commands, (unsigned long long)saved.bytes, databases,
                   saved.cut ? " cut=1" : "", saved.late ? " late=1" : "");
+    TRY(save_imports(r, branch));
     TRY(lost_writes_bound(vfs_posix(), node_dir(r->node), bytes_max(r)));
     sum(r);
     return OK;
