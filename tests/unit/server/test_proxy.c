@@ -167,6 +167,7 @@ START_TEST(introduction__is_accepted_only_by_the_reply_to_proxy_client)
         {"+OK\r\n+QUEUED\r\n", true, INTRODUCTION_NODE_REFUSED},
         {"+OK\r\n+OK\r\n", false, INTRODUCTION_NODE_REFUSED},
         {"+OK\r\n-TRYAGAIN later\r\n", true, INTRODUCTION_NOT_MASTER},
+        {"+OK\r\n-ERR syntax error\r\n", true, INTRODUCTION_OLDER_MASTER},
         {"-ERR max number of clients reached\r\n", true, INTRODUCTION_CLIENT_REFUSED},
         {"+OK\r\n-DENIED protected\r\n", true, INTRODUCTION_CLIENT_REFUSED},
     };
