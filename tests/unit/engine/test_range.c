@@ -107,7 +107,7 @@ START_TEST(range__drop_takes_every_key_of_the_slots_and_no_other)
     ck_assert_uint_eq(set_slot_keys(h->set, 0, slot), 0);
     ck_assert_uint_eq(set_keys(h->set, 0), 1);
     ck_assert_uint_eq(set_expires(h->set, 0), 0);
-    ck_assert(strncmp(harness_text(h), "MULTI|DEL {a}", 13) == 0);
+    ck_assert(slice_starts(slice_str(harness_text(h)), "MULTI|PING cairn-cause export|DEL {a}"));
     ck_assert(!has(h, "{a}stored") && !has(h, "{a}expires") && !has(h, "{a}set") && !has(h, "{a}memory"));
     harness_cool(h);
     ck_assert(!has(h, "{a}stored") && !has(h, "{a}expires") && !has(h, "{a}set") && !has(h, "{a}memory"));
@@ -134,7 +134,7 @@ START_TEST(range__a_key_that_comes_after_the_drop_stays)
 }
 END_TEST
 
-START_TEST(range__drop_goes_through_many_slots_in_pieces_and_one_key_is_no_transaction)
+START_TEST(range__drop_goes_through_many_slots_in_pieces_and_marks_even_one_key)
 {
     struct harness *h = harness_open(BUDGET);
     slot_t slot = hash_slot(slice_str("one"));
@@ -143,7 +143,7 @@ START_TEST(range__drop_goes_through_many_slots_in_pieces_and_one_key_is_no_trans
     set_value(h, "one", "1", 0);
     harness_text_clear(h);
     ck_assert_uint_eq(drop(h, slot, slot), 1);
-    ck_assert_str_eq(harness_text(h), "DEL one|");
+    ck_assert_str_eq(harness_text(h), "MULTI|PING cairn-cause export|DEL one|EXEC|");
     for (int i = 0; i < 2000; i++) {
         snprintf(key, sizeof key, "key%d", i);
         set_value(h, key, "value", 0);
@@ -353,7 +353,7 @@ int main(void)
     tcase_set_timeout(tests, 60);
     tcase_add_test(tests, range__drop_takes_every_key_of_the_slots_and_no_other);
     tcase_add_test(tests, range__a_key_that_comes_after_the_drop_stays);
-    tcase_add_test(tests, range__drop_goes_through_many_slots_in_pieces_and_one_key_is_no_transaction);
+    tcase_add_test(tests, range__drop_goes_through_many_slots_in_pieces_and_marks_even_one_key);
     tcase_add_test(tests, range__drop_that_is_forbidden_changes_nothing);
     tcase_add_test(tests, range__rows_that_land_are_read_counted_and_stand_at_their_frames_end);
     tcase_add_test(tests, range__rows_land_where_tombstones_of_their_keys_wait_for_a_drain);
