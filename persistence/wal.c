@@ -163,6 +163,8 @@ lsn_t wal_append_from(struct wal *wal, const struct journal_effect *effects, siz
     start = wal->position + select_size;
     frame_add(wal, effects, count, text, from, stream, slice_of(select, select_size), now_ms);
     atomic_store_explicit(&wal->tail, wal->position, memory_order_release);
+    if (!is_lone_mark(effects, count))
+        atomic_store_explicit(&wal->last_change, wal->position, memory_order_relaxed);
     atomic_store_explicit(&wal->pending_bytes, wal->pending.size, memory_order_relaxed);
     pthread_mutex_unlock(&wal->append_lock);
     return start;
@@ -489,6 +491,11 @@ enum err wal_sync_files(struct wal *wal)
 }
 
 /* ---- Small change ---- */
+
+lsn_t wal_last_change(const struct wal *wal)
+{
+    return atomic_load_explicit(&wal->last_change, memory_order_relaxed);
+}
 
 lsn_t wal_tail(const struct wal *wal)
 {

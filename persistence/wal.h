@@ -124,6 +124,7 @@ enum err wal_sync_to(struct wal *wal, lsn_t lsn) WARN_UNUSED;
 struct journal wal_journal(struct wal *wal);
 
 lsn_t wal_tail(const struct wal *wal);
+lsn_t wal_last_change(const struct wal *wal); /* no key has changed after this position; it is the tail when the log is opened */
 lsn_t wal_written(const struct wal *wal);
 lsn_t wal_durable(const struct wal *wal);
 

@@ -117,6 +117,7 @@ static void positions_reset(struct wal *wal, const char *replid, lsn_t lsn, uint
     wal->history_number = wal->written_history = history_number(replid);
     atomic_store(&wal->pending_bytes, 0);
     atomic_store(&wal->tail, lsn);
+    atomic_store(&wal->last_change, lsn);
     atomic_store(&wal->written, lsn);
     atomic_store(&wal->durable, lsn);
     wal->generation++;

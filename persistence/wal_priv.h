@@ -56,6 +56,7 @@ struct wal {
 
     /* Read by everybody */
     _Alignas(64) _Atomic lsn_t tail;
+    _Atomic lsn_t last_change;
     _Atomic uint64_t pending_bytes;
     _Alignas(64) _Atomic lsn_t written;
     _Alignas(64) _Atomic lsn_t durable;

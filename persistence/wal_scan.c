@@ -462,6 +462,7 @@ enum err wal_scan(struct wal *wal, struct wal_found *found)
     wal->generation = wal->history.generation;
     wal->history_number = wal->written_history = history_number(wal->history.replid);
     atomic_store(&wal->tail, s.position);
+    atomic_store(&wal->last_change, s.position);
     atomic_store(&wal->written, s.position);
     atomic_store(&wal->durable, s.position);
     return OK;

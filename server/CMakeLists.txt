@@ -13,6 +13,6 @@ room(server_whole
         files.c tls_reload.c
     USES ${parts})
 
-add_executable(cairn_server main.c supervise.c allocator.c pin_code.c)
+add_executable(cairn_server main.c supervise.c allocator.c pin_code.c rehearsal_folder.c relaunch.c)
 set_target_properties(cairn_server PROPERTIES OUTPUT_NAME cairn-server RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 target_link_libraries(cairn_server PRIVATE cairn_server_whole allocator)

@@ -15,6 +15,7 @@
 #include "base/syslog.h"
 #include "base/version.h"
 #include "server/allocator.h"
+#include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
 #include "server/conf/group_directives.h"
 #include "server/conf/secret.h"
@@ -22,11 +23,14 @@
 #include "server/lifecycle.h"
 #include "server/node/node_priv.h"
 #include "server/pin_code.h"
+#include "server/rehearsal_folder.h"
+#include "server/relaunch.h"
 #include "server/start_check.h"
 #include "server/start_settings.h"
 #include "server/supervise.h"
 
 enum { SUPERVISE_EVERY_MS = 10000 };
+enum { RELAUNCH = -1 }; /* in place of an exit status */
 
 static void usage(void)
 {
@@ -166,7 +170,21 @@ static int fail(const char *what)
     return 1;
 }
 
-static int serve(struct options *o)
+/* If the step fails, the node starts again as what it was. */
+static int close_for_rehearsal(struct node *node, struct rehearsal_folder *rehearsal)
+{
+    const bool begins = !rehearsal->state.is_on, is_standby = cluster_service_region(node_bus(node)).standby;
+
+    log_event(LOG_WARNING, "rehearsal_restart step=%s", begins ? "begin" : "end");
+    (void)node_close(node, begins);
+    if (begins && !is_standby)
+        log_event(LOG_WARNING, "rehearsal_failed error=\"this node's region has become active\"");
+    else if (rehearsal_folder_step(rehearsal) != OK)
+        log_event(LOG_WARNING, "rehearsal_failed error=\"%s\"", err_text());
+    return RELAUNCH;
+}
+
+static int serve(struct options *o, struct rehearsal_folder *rehearsal)
 {
     struct node *node = NULL;
     unsigned how;
@@ -182,7 +200,7 @@ static int serve(struct options *o)
     config_report(o->config);
     if (is_supervised(o))
         supervise_work_begin("Loading the data", SUPERVISE_EVERY_MS);
-    if (share_files(o) != OK || node_prepare(o, &node) != OK)
+    if (share_files(o) != OK || rehearsal_folder_enter(rehearsal, o) != OK || node_prepare(o, &node) != OK)
         return fail("cannot start");
     log_event(LOG_NOTICE, "Server initialized");
     e = node_run(node, o, pid_file_write, ready, o);
@@ -193,6 +211,8 @@ static int serve(struct options *o)
         pid_file_remove(pid_file_of(o));
         return code;
     }
+    if (atomic_load(&rehearsal->state.step) != REHEARSAL_STAY)
+        return close_for_rehearsal(node, rehearsal);
     how = atomic_load(&node->shutdown);
     log_event(LOG_NOTICE, "User requested shutdown...");
     supervise_work_end(); /* told to stop while it loaded */
@@ -220,14 +240,14 @@ static int check_settings(struct config *config)
     return e == OK ? 0 : 1;
 }
 
-int main(int argc, char **argv)
+static int run(int argc, char **argv, bool can_restart)
 {
+    struct rehearsal_folder rehearsal = {.state = {.can_restart = can_restart, .is_asked = ATOMIC_FLAG_INIT}};
     struct config *config;
     struct options o;
     bool only_check = argc > 1 && strcmp(argv[1], "--check-config") == 0;
     int code;
 
-    allocator_begin();
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
     if (argc == 2 && (strcmp(argv[1], "-h") == 0 || strcmp(argv[1], "--help") == 0)) {
@@ -273,9 +293,24 @@ int main(int argc, char **argv)
 
         syslog_open(config_string(config, "syslog-ident", &ident), (int)config_int(config, "syslog-facility"));
     }
-    code = serve(&o);
+    code = serve(&o, &rehearsal);
+    rehearsal_folder_fini(&rehearsal);
     log_queue_stop();
     options_fini(&o);
     config_free(config);
+    return code;
+}
+
+int main(int argc, char **argv)
+{
+    struct relaunch relaunch;
+    int code;
+
+    allocator_begin();
+    relaunch_init(&relaunch, argc, argv);
+    code = run(argc, argv, relaunch.is_possible);
+    if (code == RELAUNCH && relaunch_run(&relaunch) != OK)
+        code = fail("cannot restart");
+    relaunch_fini(&relaunch);
     return code;
 }

@@ -37,6 +37,7 @@
 #include "server/acl/acl_group.h"
 #include "server/cluster/cluster_info.h"
 #include "server/cluster/cluster_service.h"
+#include "server/cluster/isolation.h"
 #include "server/conf/config.h"
 #include "server/group/group_folder.h"
 #include "server/group/group_gate.h"
@@ -53,6 +54,7 @@
 #include "server/net/tls_settings.h"
 #include "server/node/group_view.h"
 #include "server/node/node_priv.h"
+#include "server/node/rehearsal.h"
 #include "server/pubsub/pubsub.h"
 #include "server/replication/repl.h"
 #include "server/run/busy.h"
@@ -282,6 +284,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     n->dir = strdup(o->dir);
     check(asprintf(&n->log_dir, "%s/log", o->dir) >= 0);
     n->config = o->config;
+    n->rehearsal = o->rehearsal;
     n->config_file = strdup(o->config_file);
     n->databases = o->databases;
     n->cluster = o->cluster;
@@ -318,6 +321,8 @@ enum err node_prepare(const struct options *o, struct node **out)
     set_client_threads(n->set, (unsigned)o->pool_threads);
     set_on_fields(n->set, hash_expire_due);
     settings_watch(n, o->config);
+    if (rehearsal_is_on(n))
+        node_add_admit(n, isolation_gate, n);
     node_add_admit(n, space_gate, n);
     n->watch = watch_new(n);
     scripts_report(n);
@@ -331,7 +336,7 @@ enum err node_prepare(const struct options *o, struct node **out)
         goto fail;
     n->integrity = integrity_new(n);
     n->snapshots = snapshots_new(n);
-    if (n->config != NULL)
+    if (n->config != NULL && !rehearsal_is_on(n))
         n->archiver = archiver_new(n);
     *out = n;
     return OK;

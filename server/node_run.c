@@ -20,6 +20,7 @@
 #include "server/migration/move.h"
 #include "server/net/loop.h"
 #include "server/node/node_priv.h"
+#include "server/node/rehearsal.h"
 #include "server/node_stop.h"
 #include "server/ports.h"
 #include "server/proxy/proxy.h"
@@ -75,6 +76,7 @@ static void on_signal(uv_signal_t *handle, int number)
     log_event(LOG_WARNING, "Received %s, stopping", number == SIGTERM ? "SIGTERM" : "SIGINT");
     if (number == SIGINT && node_is_stopping(m->node)) /* a second Ctrl-C does not wait, as in Redis */
         how |= SHUTDOWN_NOW | SHUTDOWN_FORCE;
+    rehearsal_cancel_restart(m->node);
     node_shutdown(m->node, how);
 }
 
@@ -214,7 +216,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         e = http_open(n, workers, &http);
     if (e == OK)
         e = sentinel_open(n, &sentinel);
-    if (e == OK)
+    if (e == OK && !rehearsal_is_on(n)) /* its seeds and its plans name nodes of production */
         e = repair_start(repair, workers);
     if (e == OK)
         e = tls_reload_start(&m.tls_reload, n);

@@ -41,6 +41,7 @@ struct options {
     bool cluster;
     const char *group_name; /* NULL outside a replica group */
     const char *cluster_config_file;
+    struct rehearsal *rehearsal; /* not a setting; may be NULL */
     char *owned[OPTIONS_TEXTS_MAX]; /* what the texts above point to */
     size_t owned_count;
 };

@@ -3,6 +3,7 @@
  *
  * (1) Only seeds and candidates send their list of nodes, so the traffic grows linearly with the cluster.
  * (2) An address is not an identity. A member counts as silent if another node answers at its address.
+ * (3) So does a node of production if the seed is in a rehearsal, and the reverse. No job can therefore reach from one into the other.
  */
 #include "cluster/admin/census.h"
 
@@ -188,7 +189,7 @@ static void read_own_row(const struct census *c, struct census_node *n, struct s
     free(t);
 }
 
-static void read_report(const struct census *c, struct census_node *n, struct net_call *call)
+static void read_report(const struct census *c, const struct census_options *o, struct census_node *n, struct net_call *call)
 {
     const struct slice info = bulk_of(call, ASK_INFO);
     const struct slice id = bulk_of(call, ASK_ID).size > 0 ? bulk_of(call, ASK_ID) : info_text_field(info, "node_id");
@@ -204,6 +205,10 @@ static void read_report(const struct census *c, struct census_node *n, struct ne
     }
     if (n->is_member && c->kind == CENSUS_CLUSTER && info_text_is(info, "cluster_enabled", "0")) {
         snprintf(n->problem, sizeof n->problem, "a server without cluster-enabled answers at its address");
+        return;
+    }
+    if (info_text_is(info, "region_rehearsal", "1") != c->is_rehearsal && !o->crosses_rehearsal) {
+        snprintf(n->problem, sizeof n->problem, "%s", c->is_rehearsal ? "it is not part of the rehearsal" : "it is in a rehearsal");
         return;
     }
     if (!n->is_member)
@@ -245,7 +250,7 @@ static enum err ask_all(const struct admin *a, const struct census_options *o, s
         }
         if (next->error == ERR_CLOSED)
             e = net_call_result(next);
-        read_report(c, &c->nodes[i], next);
+        read_report(c, o, &c->nodes[i], next);
         net_call_fini(next++);
     }
     free(calls);
@@ -312,6 +317,7 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
                      struct census *c)
 {
     c->kind = census_kind_of(bulk_of(seed, ASK_INFO));
+    c->is_rehearsal = info_text_is(bulk_of(seed, ASK_INFO), "region_rehearsal", "1");
     c->nodes = xcalloc(t->count + o->candidate_count, sizeof *c->nodes);
     c->candidates = xcalloc(o->candidate_count + 1, sizeof *c->candidates);
     for (size_t i = 0; i < t->count; i++) {

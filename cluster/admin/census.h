@@ -16,6 +16,7 @@ struct census_options {
     bool slot_bytes;   /* also ask the masters for the size of each slot */
     bool restricted;   /* send only commands that the user of the nodes' own links may run */
     bool active_only;  /* list the nodes of a standby region, but do not ask them */
+    bool crosses_rehearsal; /* a node in a rehearsal counts although the seed is in none, and the reverse */
     msec_t timeout_ms; /* for silent nodes, which all wait side by side; 0 stands for CENSUS_TIMEOUT_MS */
 };
 
@@ -39,6 +40,7 @@ struct census_node {
 
 struct census {
     enum census_kind kind;
+    bool is_rehearsal; /* the seed is in one */
     struct inventory inventory;
     struct census_node *nodes; /* in the order of the inventory's nodes */
     size_t count;

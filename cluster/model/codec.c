@@ -283,6 +283,21 @@ enum err codec_check(struct slice m)
     }
 }
 
+enum { DISGUISE_BIT = 0x40 }; /* in the first byte of the type. On the wire: never change */
+
+void codec_toggle_disguise(uint8_t *message, size_t size)
+{
+    if (size < AT_SENDER + CLUSTER_ID_SIZE)
+        return;
+    message[AT_TYPE] ^= DISGUISE_BIT;
+    for (uint8_t *first = message + AT_SENDER, *last = first + CLUSTER_ID_SIZE - 1; first < last; first++, last--) {
+        const uint8_t digit = *first;
+
+        *first = *last;
+        *last = digit;
+    }
+}
+
 /* ---- Reading ---- */
 
 void codec_read_header(struct slice m, struct codec_header *out)
@@ -722,7 +737,7 @@ static void swap16(uint8_t *a, uint8_t *b)
     put16(b, first);
 }
 
-void codec_swap_ports(uint8_t *message, size_t size)
+static void swap_ports(uint8_t *message, size_t size)
 {
     if (codec_check(slice_of(message, size)) != OK)
         return;
@@ -732,6 +747,17 @@ void codec_swap_ports(uint8_t *message, size_t size)
 
         swap16(entry + 94, entry + 100);
     }
+}
+
+void codec_swap_ports(uint8_t *message, size_t size)
+{
+    const bool is_disguised = size > AT_TYPE && (message[AT_TYPE] & DISGUISE_BIT) != 0;
+
+    if (is_disguised)
+        codec_toggle_disguise(message, size);
+    swap_ports(message, size);
+    if (is_disguised)
+        codec_toggle_disguise(message, size);
 }
 
 const char *codec_counter_name(unsigned counter)

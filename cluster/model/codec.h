@@ -199,6 +199,9 @@ struct codec_forgotten {
  * Everything below may be called only after OK.
  */
 enum err codec_check(struct slice message) WARN_UNUSED;
+
+/* Gives a message a type and a sender that no version knows, so that it is ignored. A second call restores it. Any bytes are accepted. */
+void codec_toggle_disguise(uint8_t *message, size_t size);
 void codec_read_header(struct slice message, struct codec_header *out);
 
 /* Entry `at` < header.count. False if the entry is unusable (no valid id) and must be skipped. */

@@ -144,7 +144,7 @@ static enum err copy_bytes(int from, int to, const char *path)
     }
 }
 
-static enum err copy_file(const char *from, const char *to)
+enum err store_file_copy(const char *from, const char *to)
 {
     int in = open(from, O_RDONLY | O_CLOEXEC), out = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     enum err e = in < 0 || out < 0 ? err_set(ERR_IO, "%s: %s", in < 0 ? from : to, strerror(errno)) : OK;
@@ -167,7 +167,7 @@ enum err store_file_link(struct store *s, const char *name, const char *to)
         return OK;
     if (errno != EXDEV && errno != EPERM && errno != EMLINK && errno != EOPNOTSUPP && errno != ENOSYS)
         return err_set(ERR_IO, "link %s to %s: %s", from, to, strerror(errno));
-    return copy_file(from, to);
+    return store_file_copy(from, to);
 }
 
 enum err store_files_link(struct store *s, const struct store_files *list, const char *dir, size_t first)

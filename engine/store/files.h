@@ -42,6 +42,9 @@ enum err store_files_link(struct store *s, const struct store_files *list, const
 /* One file of the store's folder: a hard link, or a copy if that folder is on another disk. */
 enum err store_file_link(struct store *s, const char *name, const char *to) WARN_UNUSED;
 
+/* Copies any file, without syncing it. */
+enum err store_file_copy(const char *from, const char *to) WARN_UNUSED;
+
 /* The path of file number n in a folder. */
 void store_files_path(char out[STORE_PATH_BYTES], const char *dir, size_t number);
 /* Whether an entry of a folder has such a name. For folder_remove_own. */

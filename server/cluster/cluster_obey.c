@@ -18,6 +18,7 @@
 #include "server/client/fence.h"
 #include "server/cluster/bus.h"
 #include "server/cluster/cluster_service_priv.h"
+#include "server/cluster/isolation.h"
 #include "server/cluster/map_board.h"
 #include "server/cluster/slot_drop.h"
 #include "server/cluster/write_hold.h"
@@ -248,7 +249,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_CONNECT:
     case CLUSTER_CLOSE:
     case CLUSTER_SEND:
-        bus_obey(s->bus, a, s->tls_first);
+        isolation_send(s, a);
         break;
     case CLUSTER_PERSIST:
         if (a->sync)

@@ -27,6 +27,7 @@
 #include "server/cluster/bus_settings.h"
 #include "server/cluster/cluster_health.h"
 #include "server/cluster/cluster_service_priv.h"
+#include "server/cluster/isolation.h"
 #include "server/cluster/map_board.h"
 #include "server/cluster/slot_ranges.h"
 #include "server/cluster/write_hold.h"
@@ -317,6 +318,7 @@ void cluster_service_on_message(void *context, link_t link, uint8_t *bytes, size
     const struct cluster_event event = {.type = CLUSTER_EVENT_MESSAGE, .link = link, .bytes = slice_of(bytes, size)};
     struct cluster_service *s = context;
 
+    isolation_receive(s, bytes, size);
     pthread_mutex_lock(&s->lock);
     if (over_tls != s->tls_first)
         codec_swap_ports(bytes, size);

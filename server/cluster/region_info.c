@@ -10,8 +10,10 @@
 #include "base/clock.h"
 #include "cluster/report.h"
 #include "cluster/routing.h"
+#include "persistence/wal.h"
 #include "server/cluster/cluster_service_priv.h"
 #include "server/node/node.h"
+#include "server/node/rehearsal.h"
 #include "server/replication/repl.h"
 #include "server/replication/state/repl_holdings.h"
 
@@ -93,6 +95,8 @@ void region_info_write(void *node, struct buf *out)
     const char *role = status.standby ? "standby" : "active";
     struct region_lag lag;
 
+    if (rehearsal_is_on(node) || status.name[0] != '\0') /* tools must see it while the data is loading, too */
+        buf_append_format(out, "region_rehearsal:%d\r\n", rehearsal_is_on(node));
     if (s == NULL || status.name[0] == '\0')
         return;
     buf_append_format(out, "region_name:%s\r\nregion_role:%s\r\n", status.name, status.generation != 0 ? role : "undecided");
@@ -100,6 +104,7 @@ void region_info_write(void *node, struct buf *out)
     buf_append_format(out, "region_standby_nodes:%u\r\n", status.standby_nodes);
     cluster_service_read(s, write_reachable, out);
     buf_append_format(out, "region_standby_copies:%u\r\n", status.standby_copies);
+    buf_append_format(out, "region_last_write_offset:%" PRIu64 "\r\n", wal_last_change(node_wal(node)));
     lag = lag_update(s, &status);
     if (status.standby)
         write_standby(s, &lag, out);

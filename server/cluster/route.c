@@ -11,6 +11,7 @@
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/node/node.h"
+#include "server/node/rehearsal.h"
 #include "server/replication/repl.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/run/busy.h"
@@ -169,6 +170,8 @@ enum err route_gate(void *context, const struct gate *g)
         verdict = ask_ledger(g->session->node, map, request.slot, &node);
     if (e == OK && verdict != ROUTING_SERVE) {
         (void)routing_error(map, verdict, request.slot, node, route_client(g->session), text);
+        if (map->standby && rehearsal_is_on(g->session->node)) /* a redirection would lead to production */
+            memcpy(text, REHEARSAL_NOT_PROMOTED, sizeof REHEARSAL_NOT_PROMOTED);
         cluster_service_map_done(service);
         return has_right ? ERR_BUSY : gate_refuse(g, "%s", text); /* the script begins anew, and is redirected as a whole */
     }

@@ -5,10 +5,12 @@
 
 static void region_info(struct scrape *s)
 {
-    struct slice name, role;
+    struct slice name, role, rehearsal;
 
     if (!fields_find(&s->info, "region_name", &name) || !fields_find(&s->info, "region_role", &role))
         return;
+    if (fields_find(&s->info, "region_rehearsal", &rehearsal) && slice_is(rehearsal, "1")) /* alerts must not take it for production */
+        role = SLICE_LITERAL("standby");
     sample_begin(s, "");
     sample_label(s, "name", name);
     sample_label(s, "role", role);
@@ -34,6 +36,7 @@ static void lag(struct scrape *s)
 const struct metric metrics_region[] = {
     {"cairn_region_info", METRIC_GAUGE, NULL, 1, region_info, "Always 1. The labels give the name and the role of this node's region."},
     {"cairn_region_lag_seconds", METRIC_GAUGE, NULL, 1, lag, "How far the standby is behind this node's shard."},
+    GAUGE("region_rehearsal", "1 if this node runs on the disposable copy of a rehearsal."),
     GAUGE("region_generation", "A number that grows with each change of the active region."),
     GAUGE("region_standby_nodes", "Nodes of the standby region."),
     GAUGE("region_standby_nodes_reachable", "Nodes of the standby region that this node reaches."),

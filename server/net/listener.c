@@ -25,6 +25,7 @@
 #include "server/net/tls.h"
 #include "server/net/tls_settings.h"
 #include "server/node/node_priv.h"
+#include "server/node/rehearsal.h"
 
 enum {
     SOCKETS_MAX = 64,
@@ -96,6 +97,11 @@ static void accepted(struct socket *socket, int fd)
     bool is_checked = !l->options.has_own_limits;
     void *tls = NULL;
 
+    /* Without a reply, a client of production takes this node for down, and tries another one. */
+    if (rehearsal_keeps_out(n, fd) && !peer_is_local(fd)) {
+        refuse(l, fd, "");
+        return;
+    }
     if ((is_checked && clients_admitted(n->clients) >= limits.maxclients) ||
         (limits.files_last != 0 && (uint64_t)fd >= limits.files_last)) {
         refuse(l, fd, "-" LISTENER_FULL "\r\n");

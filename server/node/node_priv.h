@@ -59,6 +59,7 @@ struct node {
     struct repl *repl;
     struct snapshots *snapshots;
     struct archiver *archiver;
+    struct rehearsal *rehearsal; /* borrowed; may be NULL */
     struct integrity *integrity;
     bool log_lossless; /* as the log was found */
     struct import *import; /* what is taken over from Redis at the first start; NULL: nothing */

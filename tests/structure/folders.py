@@ -107,7 +107,7 @@ FENCES = [
     # The layers of the working set share these headers, so they cannot be private to one of them.
     Fence("engine/set", "the headers with the state of the working set",
           r'"engine/set/(object/obj_state|txn/internal|maintain/(lru|sample|repair_revived)|'
-          r'slot/(?!journal|keyspace|long_hold|scan|watches)\w+|'
+          r'slot/(?!cause|journal|keyspace|long_hold|scan|watches)\w+|'
           r'cache/(?!maxdata|memory)\w+|writer/(?!durable)\w+)\.h"'),
 ]
 

@@ -1,6 +1,7 @@
 # cairn-cluster, beside the other programs.
 add_executable(cairn-cluster
     acl_command.c
+    activity.c
     arguments.c
     bus_commands.c
     cairn_cluster.c
@@ -9,6 +10,7 @@ add_executable(cairn-cluster
     lockout.c
     move.c
     regions.c
+    rehearse.c
     reshape.c
     restart.c
     restart_record.c

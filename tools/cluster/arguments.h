@@ -23,6 +23,10 @@ struct arguments {
     const char *shards, *replica_of, *restart_command;
     bool force, start_over;
 
+    /* promote and rehearse */
+    bool ignore_active;
+    struct option_list clients;
+
     /* move and rebalance */
     const char *from, *to, *by;
     long slots;

@@ -36,7 +36,8 @@ enum err verify_command(struct session *s, const struct arguments *a) WARN_UNUSE
 enum err secret_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 enum err tls_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 
-/* regions.c */
+/* regions.c and rehearse.c */
+enum err rehearse_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 enum err switchover_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 enum err promote_command(struct session *s, const struct arguments *a) WARN_UNUSED;
 

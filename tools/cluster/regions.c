@@ -1,13 +1,14 @@
 /*
  * regions.c - promote and switchover. A node coordinates both, so the tool only shows the plan, asks, and waits until all shards serve.
  *
- * A promotion calls no node of the other region, because a lost site would cost a timeout.
+ * A promotion calls the other region only to see that it is gone, because a lost site costs a timeout each time.
  */
 #include "tools/cluster/regions.h"
 
 #include "cluster/admin/info_text.h"
 #include "cluster/admin/waiter.h"
 #include "cluster/check/findings_print.h"
+#include "tools/cluster/activity.h"
 #include "tools/cluster/commands.h"
 #include "tools/cluster/reshape.h"
 
@@ -21,7 +22,7 @@ enum { ATTEMPT_TIMEOUT_MS = 60000, PAUSE_MS = 5000, RETRY_MS = 500, POLL_TIMEOUT
 struct takeover {
     struct session *session;
     const struct arguments *arguments;
-    bool is_promotion;
+    bool is_promotion, is_rehearsal;
     char region[NODE_TABLE_REGION_SIZE]; /* that is to be active */
     struct net_endpoint coordinator;
     struct net_endpoint member; /* of that region */
@@ -132,6 +133,31 @@ static enum err confirm(const struct takeover *t)
     return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0 ? OK : err_set(ERR_INVALID, "nothing was changed");
 }
 
+/* ---- Is the active region really gone? ---- */
+
+static void warn_of_active(const struct activity *found)
+{
+    if (found->answering[0] != '\0')
+        session_complain(
+            "WARNING: %s. After a promotion, every write that it accepts is undone when the regions meet. Stop it, or keep "
+            "its clients away",
+            found->answering);
+}
+
+static enum err require_active_unused(const struct takeover *t, struct activity *found)
+{
+    if (!t->is_promotion || t->is_rehearsal)
+        return OK;
+    TRY(activity_probe(&t->session->admin, &t->member, found));
+    warn_of_active(found);
+    if (found->use[0] == '\0' || t->arguments->ignore_active)
+        return OK;
+    return err_set(ERR_INVALID,
+                   "%s, so nothing was changed. Repair the link and use switchover, or stop that region first. For a test, "
+                   "use rehearse. To promote anyway, add --ignore-active",
+                   found->use);
+}
+
 /* ---- The change ---- */
 
 /* An attempt that may have paused the clients for its whole time is not repeated. */
@@ -144,6 +170,8 @@ static enum err attempt(const struct takeover *t)
 
     if (!t->is_promotion)
         NET_CALL_ADD(&call, "CLUSTER", "REGION", "SWITCHOVER", t->region);
+    else if (t->is_rehearsal)
+        NET_CALL_ADD(&call, "CLUSTER", "REGION", "PROMOTE", "REHEARSAL");
     else if (t->arguments->force)
         NET_CALL_ADD(&call, "CLUSTER", "REGION", "PROMOTE", "FORCE");
     else
@@ -218,12 +246,16 @@ static enum err await_serving(const struct takeover *t)
 
 static enum err take_over(const struct takeover *t, bool is_active)
 {
+    struct activity found = {0};
+
     if (is_active) {
         TRY(t->arguments->simulate ? OK : await_serving(t));
-        printf("The region %s is active already.\n", t->region);
+        if (!t->is_rehearsal)
+            printf("The region %s is active already.\n", t->region);
         return OK;
     }
     TRY(persist(t, show_plan));
+    TRY(require_active_unused(t, &found));
     if (t->arguments->simulate) {
         reshape_print_end(true, true);
         return OK;
@@ -231,7 +263,9 @@ static enum err take_over(const struct takeover *t, bool is_active)
     TRY(confirm(t));
     TRY(persist(t, attempt));
     TRY(await_serving(t));
-    printf("The region %s is active. Send the clients there, and take a backup.\n", t->region);
+    warn_of_active(&found);
+    if (!t->is_rehearsal)
+        printf("The region %s is active. Send the clients there, and take a backup.\n", t->region);
     return OK;
 }
 
@@ -249,17 +283,34 @@ static enum err read_status(struct takeover *t, struct slice status, bool *is_ac
                    NET_ENDPOINT_TEXT(&t->member));
 }
 
-enum err promote_command(struct session *s, const struct arguments *a)
+static enum err promote(struct session *s, const struct arguments *a, bool is_rehearsal)
 {
     struct takeover t = {.session = s, .arguments = a, .is_promotion = true, .coordinator = s->first, .member = s->first};
     struct answer status;
-    bool is_active;
+    bool is_active = false;
     enum err e;
 
     TRY(ADMIN_ASK(&s->admin, &s->first, &status, "CLUSTER", "REGION", "STATUS"));
-    e = read_status(&t, buf_slice(&status.text), &is_active);
+    t.is_rehearsal = info_text_is(buf_slice(&status.text), "rehearsal", "1");
+    if (t.is_rehearsal == is_rehearsal)
+        e = read_status(&t, buf_slice(&status.text), &is_active);
+    else if (is_rehearsal)
+        e = err_set(ERR_INVALID, "%s has left the rehearsal", NET_ENDPOINT_TEXT(&s->first));
+    else
+        e = err_set(ERR_INVALID, "%s is in a rehearsal, whose writes will be discarded. First run: cairn-cluster rehearse %s end",
+                    NET_ENDPOINT_TEXT(&s->first), NET_ENDPOINT_TEXT(&s->first));
     answer_free(&status);
     return e == OK ? take_over(&t, is_active) : e;
+}
+
+enum err promote_command(struct session *s, const struct arguments *a)
+{
+    return promote(s, a, false);
+}
+
+enum err regions_promote_rehearsal(struct session *s)
+{
+    return promote(s, &(struct arguments){.yes = true}, true);
 }
 
 /* The node that the operator has named comes first. */

@@ -34,11 +34,13 @@ _cairn_cluster() {
     *,*,*,-*) choices="--from --to --slots --range --weight --by --simulate --timeout --copies --shards --replica-of --force --command
         --start-over --json --accept --backup-age --certificate-days --disk-free --file --no-save --help --version --user --pass --password
         --password-file --askpass --no-auth-warning --tls --cacert --cacertdir --cert --key --sni --tls-ciphers --tls-ciphersuites
-        --insecure --region --yes --standby-lag" ;;
-    1,*) choices="create add remove replace restart switchover promote check config acl secret tls status move rebalance cancel verify" ;;
+        --insecure --region --yes --standby-lag --ignore-active --clients" ;;
+    1,*) choices="create add remove replace restart switchover promote rehearse check config acl secret tls status move
+        rebalance cancel verify" ;;
     *,--by,*) choices="slots bytes" ;;
     *,--*) ;; # bash offers file names
     *,config,*) choices="get set" ;;
+    *,rehearse,*) choices="begin end" ;;
     *,acl,*) choices="list setuser deluser copy" ;;
     *,secret,*) choices="generate set off" ;;
     *,tls,*) choices="on off" ;;

@@ -465,6 +465,8 @@ static enum err cluster_help(struct call *c)
         "NODES", "    The table of nodes.",
         "REGION (NODES|STATUS|PLAN [FORCE]|PROMOTE [FORCE]|SWITCHOVER <region> [TIMEOUT <ms>]|ABORT [FORCE])",
         "    Show the regions, or make the standby region active.",
+        "REGION (REHEARSE <clients>|PROMOTE REHEARSAL|ENDREHEARSAL)",
+        "    Restart this standby node on a disposable copy of its data, promote such copies, or discard the copy.",
         "REPLICAS <node-id>", "    The replicas of a node.",
         "REPAIR (PAUSE|RESUME|HOLD <seconds>)", "    Pause or resume self-repair in the whole cluster, or hold it back for a time.",
         "REPLICATE <node-id>", "    Become a replica of a master.",

@@ -6,6 +6,7 @@
 #include "server/cluster/cluster_promotion.h"
 #include "server/cluster/route.h"
 #include "server/cmd/cluster/cmd_cluster_priv.h"
+#include "server/node/rehearsal.h"
 
 static void read_nodes(void *call, struct cluster *core)
 {
@@ -16,7 +17,10 @@ static void read_nodes(void *call, struct cluster *core)
 
 static void read_status(void *call, struct cluster *core)
 {
-    promotion_print_status(core, ((struct call *)call)->scratch);
+    struct call *c = call;
+
+    promotion_print_status(core, c->scratch);
+    buf_append_format(c->scratch, "rehearsal:%d\r\n", rehearsal_is_on(c->node));
 }
 
 static enum err reply_text(struct call *c, cluster_service_reader *read)
@@ -42,6 +46,15 @@ static enum err switchover(struct call *c)
     return run(c, (struct promotion_event){.op = PROMOTION_SWITCHOVER, .region = c->argv[3], .timeout_ms = timeout_ms});
 }
 
+static enum err rehearse(struct call *c, enum rehearsal_step step, struct slice clients)
+{
+    if (rehearsal_is_on(c->node) == (step == REHEARSAL_BEGIN))
+        return reply_ok(c);
+    if (step == REHEARSAL_BEGIN && !cluster_service_region(node_bus(c->node)).standby)
+        return reply_error(c, "ERR Only a standby node can begin a rehearsal");
+    return rehearsal_restart(c->node, step, clients) == OK ? reply_ok(c) : reply_error(c, "ERR %s", err_text());
+}
+
 static enum err cluster_region(struct call *c)
 {
     static const struct {
@@ -59,12 +72,19 @@ static enum err cluster_region(struct call *c)
         return reply_text(c, read_status);
     if (slice_is(verb, "switchover") && (c->argc == 4 || (c->argc == 6 && slice_is(c->argv[4], "timeout"))))
         return switchover(c);
+    if (slice_is(verb, "promote") && c->argc == 4 && slice_is(c->argv[3], "rehearsal"))
+        return rehearsal_is_on(c->node) ? run(c, (struct promotion_event){.op = PROMOTION_PROMOTE})
+                                        : reply_error(c, "ERR This node is not in a rehearsal");
+    if (slice_is(verb, "rehearse") && c->argc == 4)
+        return rehearse(c, REHEARSAL_BEGIN, c->argv[3]);
+    if (slice_is(verb, "endrehearsal") && c->argc == 3)
+        return rehearse(c, REHEARSAL_END, SLICE_LITERAL(""));
     for (size_t i = 0; i < sizeof with_force / sizeof *with_force; i++)
         if (slice_is(verb, with_force[i].name) && (c->argc == 3 || force))
             return run(c, (struct promotion_event){.op = with_force[i].op, .force = force});
     return reply_error(c,
-                       "ERR CLUSTER REGION takes NODES, STATUS, PLAN [FORCE], PROMOTE [FORCE], SWITCHOVER region [TIMEOUT milliseconds] "
-                       "or ABORT [FORCE]");
+                       "ERR CLUSTER REGION takes NODES, STATUS, PLAN [FORCE], PROMOTE [FORCE], SWITCHOVER region [TIMEOUT milliseconds], "
+                       "ABORT [FORCE], REHEARSE clients or ENDREHEARSAL");
 }
 
 static const struct command_binding rows[] = {

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/num.h"
 #include "server/client/clients.h"
+#include "server/node/rehearsal.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_region.h"
 #include "server/run/call.h"
@@ -30,7 +31,11 @@ enum err repl_region_announced(struct repl *r, struct call *c, struct replica *p
     const uint64_t own = repl_region(r).generation;
     uint64_t generation, standby;
 
-    if (!num_parse_u64(c->argv[2], &generation) || !slice_is(c->argv[3], "standby") || !num_parse_u64(c->argv[4], &standby) || standby > 1)
+    if (rehearsal_is_on(r->node) && !slice_is(c->argv[3], "rehearsal-standby"))
+        return reply_error(c, "TRYAGAIN This node is in a rehearsal, and the replica is not");
+    if (!rehearsal_is_on(r->node) && !slice_is(c->argv[3], "standby"))
+        return reply_syntax(c);
+    if (!num_parse_u64(c->argv[2], &generation) || !num_parse_u64(c->argv[4], &standby) || standby > 1)
         return reply_syntax(c);
     if (p->listed)
         return reply_error(c, "ERR REPLCONF " REPL_GENERATION " must precede PSYNC");

@@ -11,6 +11,7 @@
 
 #include "base/num.h"
 #include "base/words.h"
+#include "server/node/rehearsal.h"
 #include "server/replication/replica/replica_priv.h"
 #include "server/replication/state/repl_region.h"
 
@@ -39,16 +40,19 @@ void repl_generation_on_socket(struct repl *r, int fd)
 enum err repl_generation_announce(struct repl_wire *w, struct buf *request)
 {
     const struct region_status *own = &w->repl->replica->link_region;
+    const bool rehearses = rehearsal_is_on(w->repl->node);
     char generation[24];
     struct slice line;
 
-    if (own->name[0] == '\0' && own->generation == 0)
+    if (own->name[0] == '\0' && own->generation == 0 && !rehearses)
         return OK;
     snprintf(generation, sizeof generation, "%" PRIu64, own->generation);
-    WORDS_STR(request, "REPLCONF", REPL_GENERATION, generation, "standby", own->standby ? "1" : "0");
+    WORDS_STR(request, "REPLCONF", REPL_GENERATION, generation, rehearses ? "rehearsal-standby" : "standby", own->standby ? "1" : "0");
     TRY(repl_wire_ask(w, request, &line));
     if (slice_starts(line, "+"))
         return OK;
+    if (rehearses && slice_starts(line, "-ERR"))
+        return err_set(ERR_PROTOCOL, "this node is in a rehearsal, and its master is not");
     if (slice_starts(line, "-ERR") && !own->standby && region_generations_match(own->generation, 0)) /* a master that knows no regions */
         return OK;
     return err_set(ERR_PROTOCOL, "REPLCONF " REPL_GENERATION ": the master answered '%.*s'",

@@ -49,6 +49,7 @@ PROCEDURES = {
     "group recover": ("groups.md", "Recover after the loss of most nodes"),
     "standby": ("regions.md", "Set up a standby"),
     "drill": ("regions.md", "Run a drill"),
+    "rehearsal": ("regions.md", "Rehearse a promotion"),
     "disaster": ("regions.md", "Recover from a disaster"),
     "way back": ("regions.md", "Bring the old region back"),
     "remove standby": ("regions.md", "Remove a standby or a lost region"),
@@ -202,6 +203,7 @@ def _() -> None:
         site.configure(*PROCEDURES["prepare"], each=west)
         site.follow(*PROCEDURES["standby"], each=west)
         site.follow(*PROCEDURES["drill"])
+        site.follow(*PROCEDURES["rehearsal"])
         site.run("set -o pipefail; cairn-cluster verify 10.0.0.11:6379 | grep -c '^  replica'", "9")
         for number in east:
             site.machines[number].fail()

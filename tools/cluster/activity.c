@@ -1,0 +1,146 @@
+/*
+ * activity.c - asks the nodes of the active region twice. Whatever is not known to be idle counts as being in use.
+ */
+#include "tools/cluster/activity.h"
+
+#include "base/alloc.h"
+#include "cluster/admin/info_text.h"
+
+#include <stdio.h>
+
+enum { ASK_INFO, ASK_STATUS };
+enum { CENSUS_MS = 2000, PROBE_MS = 3000, WATCH_MS = 2000, NAMED_MAX = 6, NAME_SIZE = 32 };
+
+bool activity_is_application_command(struct slice name)
+{
+    static const char others[] =
+        "NULL,acl,auth,client,cluster,command,config,hello,info,latency,memory,ping,proxy,psync,quit,replconf,role,slowlog";
+    char text[NAME_SIZE];
+
+    info_text_copy(text, sizeof text, info_text_take(&name, '|'));
+    return !info_text_lists(slice_str(others), text);
+}
+
+static struct slice text_of(const struct net_call *call, size_t index)
+{
+    return buf_slice(&net_call_reply(call, index)->text);
+}
+
+static uint64_t application_calls(struct slice info)
+{
+    uint64_t calls = 0;
+
+    while (info.size > 0) {
+        struct slice line = info_text_take(&info, '\n');
+
+        if (slice_skip(&line, "cmdstat_") && activity_is_application_command(info_text_take(&line, ':')))
+            calls += info_text_item_number(line, "calls");
+    }
+    return calls;
+}
+
+/* A node that refuses the question, or is still loading, may serve clients too. One that has yielded in a switchover does not. */
+static bool may_serve(const struct census *c, const struct net_call *call)
+{
+    const struct slice status = text_of(call, ASK_STATUS);
+
+    if (call->error != OK)
+        return call->error == ERR_INVALID;
+    if (net_call_reply(call, ASK_STATUS)->kind != ANSWER_BULK)
+        return true;
+    return info_text_is(status, "region", c->active_region) && info_text_is(status, "role", "active") &&
+           !info_text_is(status, "state", "yielded");
+}
+
+static bool standby_has_writes(const struct census *c, struct slice info)
+{
+    const uint64_t written = info_text_number(info, "region_last_write_offset");
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        if (n->row.is_standby && info_text_number(census_info(n), "master_repl_offset") >= written &&
+            slice_equal(info_text_field(census_info(n), "master_replid"), info_text_field(info, "master_replid")))
+            return true;
+    return written == 0;
+}
+
+static const char *use_of(const struct census *c, struct slice before, struct slice after)
+{
+    if (info_text_field(before, "region_last_write_offset").size == 0 || info_text_field(after, "region_last_write_offset").size == 0)
+        return "does not show whether it is in use";
+    if (!standby_has_writes(c, after))
+        return "may have writes that the standby lacks";
+    if (application_calls(before) != application_calls(after) || info_text_number(after, "blocked_clients") > 0 ||
+        info_text_number(after, "pubsub_clients") > 0)
+        return "is serving clients";
+    return NULL;
+}
+
+static enum err ask(const struct admin *a, struct net_call *calls, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        calls[i].timeout_ms = PROBE_MS;
+        NET_CALL_ADD(&calls[i], "INFO", "default", "commandstats");
+        NET_CALL_ADD(&calls[i], "CLUSTER", "REGION", "STATUS");
+    }
+    a->call(a->context, calls, count);
+    for (size_t i = 0; i < count; i++)
+        if (calls[i].error == ERR_CLOSED)
+            return net_call_result(&calls[i]);
+    return OK;
+}
+
+static void name_nodes(const struct census *c, const struct net_call *calls, size_t count, struct activity *out)
+{
+    struct buf text = {0};
+
+    buf_append_format(&text, "the active region %s still answers this machine at", c->active_region);
+    for (size_t i = 0; i < count && i < NAMED_MAX; i++)
+        buf_append_format(&text, "%s %s", i > 0 ? "," : "", NET_ENDPOINT_TEXT(&calls[i].to));
+    if (count > NAMED_MAX)
+        buf_append_format(&text, " and %zu more", count - NAMED_MAX);
+    info_text_copy(out->answering, sizeof out->answering, buf_slice(&text));
+    buf_free(&text);
+}
+
+/* The census gives failed nodes too little time for a distant site, so its answers from there are not used. */
+static enum err watch(const struct admin *a, const struct census *c, struct net_call *first, struct net_call *second, struct activity *out)
+{
+    size_t asked = 0, answering = 0;
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        if (!n->row.is_standby && n->endpoint.port != 0)
+            first[asked++].to = n->endpoint;
+    TRY(ask(a, first, asked));
+    for (size_t i = 0; i < asked; i++)
+        if (may_serve(c, &first[i]))
+            second[answering++].to = first[i].to;
+    if (answering == 0)
+        return OK;
+    name_nodes(c, second, answering, out);
+    TRY(a->wait(a->context, WATCH_MS));
+    TRY(ask(a, second, answering));
+    for (size_t i = 0; i < asked && out->use[0] == '\0'; i++) {
+        const char *use = may_serve(c, &first[i]) ? use_of(c, text_of(&first[i], ASK_INFO), text_of(second++, ASK_INFO)) : NULL;
+
+        if (use != NULL)
+            snprintf(out->use, sizeof out->use, "%s %s", NET_ENDPOINT_TEXT(&first[i].to), use);
+    }
+    return OK;
+}
+
+enum err activity_probe(const struct admin *a, const struct net_endpoint *standby, struct activity *out)
+{
+    struct net_call *calls;
+    struct census *c;
+    enum err e;
+
+    TRY(census_take(a, &(struct census_options){.seeds = standby, .seed_count = 1, .timeout_ms = CENSUS_MS}, &c));
+    calls = xcalloc(2 * c->count, sizeof *calls);
+    *out = (struct activity){0};
+    e = watch(a, c, calls, calls + c->count, out);
+    for (size_t i = 0; i < 2 * c->count; i++)
+        net_call_fini(&calls[i]);
+    free(calls);
+    census_free(c);
+    return e;
+}

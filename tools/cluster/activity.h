@@ -1,0 +1,23 @@
+/*
+ * activity.h - finds out whether applications use the active region. Its standby cannot tell a lost site from a cut link, but the
+ * operator's machine may have another way there.
+ */
+#ifndef CAIRN_TOOLS_CLUSTER_ACTIVITY_H
+#define CAIRN_TOOLS_CLUSTER_ACTIVITY_H
+
+#include "cluster/admin/census.h"
+
+enum { ACTIVITY_TEXT_SIZE = 512 };
+
+struct activity {
+    char answering[ACTIVITY_TEXT_SIZE]; /* names the active region and some of its nodes that answer; "" if none does */
+    char use[ACTIVITY_TEXT_SIZE];       /* why the region counts as being in use; "" if it is gone or has proved to be idle */
+};
+
+/* `standby` is a node of the other region. This takes a few seconds. */
+enum err activity_probe(const struct admin *a, const struct net_endpoint *standby, struct activity *out) WARN_UNUSED;
+
+/* False for the commands of nodes, tools and monitoring. The name is in lower case, and may be followed by "|subcommand". */
+bool activity_is_application_command(struct slice name);
+
+#endif
