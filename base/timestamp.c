@@ -4,6 +4,7 @@
 #include "base/timestamp.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
@@ -118,4 +119,16 @@ bool timestamp_parse(const char *text, msec_t *out)
         return false;
     *out = (date_s - offset_minutes * 60) * 1000 + time_ms;
     return true;
+}
+
+const char *timestamp_format(msec_t time_ms, char out[TIMESTAMP_TEXT_MAX])
+{
+    time_t seconds = (time_t)(time_ms / 1000);
+    struct tm utc;
+    size_t size;
+
+    gmtime_r(&seconds, &utc);
+    size = strftime(out, TIMESTAMP_TEXT_MAX, "%Y-%m-%d %H:%M:%S", &utc);
+    snprintf(out + size, TIMESTAMP_TEXT_MAX - size, ".%03d", (int)(time_ms % 1000));
+    return out;
 }

@@ -19,4 +19,8 @@
  */
 bool timestamp_parse(const char *text, msec_t *out);
 
+/* Writes a Unix time as "2026-12-31 23:59:59.123", in UTC. */
+enum { TIMESTAMP_TEXT_MAX = 32 };
+const char *timestamp_format(msec_t time_ms, char out[TIMESTAMP_TEXT_MAX]);
+
 #endif

@@ -8,3 +8,4 @@ room(persistence
 add_subdirectory(rdb)
 add_subdirectory(encrypted)
 add_subdirectory(s3)
+add_subdirectory(timeline)

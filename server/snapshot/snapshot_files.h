@@ -3,7 +3,7 @@
  *
  *     store/          hard links to the store's sorted files, RocksDB's list of them
  *     log/history     the history that the log is of; it names no clean stop, so that a start begins a history of its own
- *     log/settings    the directives that a restored node needs for the same guarantees (tools/snapshot/repository/settings.h)
+ *     log/settings    the directives that a restored node needs for the same guarantees (persistence/timeline/settings.h)
  *     log/<segment>   the log from before the store's recovery position to the cut: hard links, and a copy of the last segment's part
  *
  * Threads: one at a time.

@@ -7,9 +7,9 @@
 #include "base/hash.h"
 #include "base/net/answer.h"
 #include "tools/snapshot/client/group_info.h"
-#include "tools/snapshot/repository/manifest.h"
+#include "persistence/timeline/manifest.h"
 #include "tools/snapshot/repository/pruned.h"
-#include "tools/snapshot/repository/settings.h"
+#include "persistence/timeline/settings.h"
 
 #include <inttypes.h>
 

@@ -46,7 +46,7 @@ LAYERS: dict[str, list[str]] = {
 
     "engine/type": ["common", "string", "list", "hash", "sets", "zset", "stream", "filter", "json"],
 
-    "persistence": [".", "rdb", "encrypted", "s3"],
+    "persistence": [".", "rdb", "encrypted", "s3", "timeline"],
 
     # Elections, claims and terms depend on each other by design.
     "cluster": ["model", "bus failover group identity ownership placement region sync", "plan", "admin", "check"],

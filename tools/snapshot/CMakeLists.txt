@@ -8,12 +8,10 @@ add_executable(cairn-snapshot
     repository/file_check.c
     repository/file_writer.c
     repository/inner_sums.c
-    repository/manifest.c
     repository/medium_bucket.c
     repository/medium_folder.c
     repository/pruned.c
     repository/repository.c
-    repository/settings.c
     repository/uploads.c
     client/functions.c
     client/group_info.c
@@ -24,20 +22,14 @@ add_executable(cairn-snapshot
     client/options.c
     client/target.c
     timeline/archived.c
-    timeline/catalog.c
-    timeline/claims.c
     timeline/coverage.c
     timeline/entry.c
-    timeline/generations.c
     timeline/lost_run.c
-    timeline/owners.c
-    timeline/peers.c
+    timeline/owner_names.c
     timeline/plan.c
-    timeline/ranges.c
     timeline/recent.c
-    timeline/sources.c
-    timeline/until.c
-    timeline/way.c
+    timeline/replay.c
+    timeline/until_option.c
     restore/convert.c
     restore/drill.c
     restore/dump_file.c
@@ -71,5 +63,5 @@ add_executable(cairn-snapshot
     cairn_snapshot.c
     ../scratch.c)
 target_link_libraries(cairn-snapshot PRIVATE cairn_persistence cairn_persistence_encrypted cairn_persistence_s3 cairn_engine_store
-    cairn_tools_cli cairn_base_net cairn_flags PkgConfig::OPENSSL)
+    cairn_persistence_timeline cairn_tools_cli cairn_base_net cairn_flags PkgConfig::OPENSSL)
 set_target_properties(cairn-snapshot PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tools)

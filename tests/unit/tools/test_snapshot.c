@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "tests/unit/suite.h"
 #include "base/net/answer.h"
-#include "tools/snapshot/repository/manifest.h"
+#include "persistence/timeline/manifest.h"
 
 #include <inttypes.h>
 #include <stdio.h>

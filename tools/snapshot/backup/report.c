@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "tools/snapshot/client/identity.h"
 #include "tools/snapshot/client/master.h"
-#include "tools/snapshot/timeline/owners.h"
+#include "tools/snapshot/timeline/owner_names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -116,9 +116,9 @@ static enum err newest_of(const struct catalog *c, const struct known *k, int64_
         }
     }
     if (k->group.id[0] != '\0')
-        return err_set(ERR_NOT_FOUND, "%s has no backup of the group %.8s", repository_path(c->repository), k->group.id);
+        return err_set(ERR_NOT_FOUND, "%s has no backup of the group %.8s", c->stored.path, k->group.id);
     return err_set(ERR_NOT_FOUND, "%s has no backup of %s: use the same address as for the backup (cairn-snapshot show prints it)",
-                   repository_path(c->repository), link_address(k->links[0]));
+                   c->stored.path, link_address(k->links[0]));
 }
 
 enum err report_verified(const struct catalog *c, const struct link_options *asked)

@@ -4,8 +4,8 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_BACKUP_REPORT_H
 #define CAIRN_TOOLS_SNAPSHOT_BACKUP_REPORT_H
 
+#include "persistence/timeline/catalog.h"
 #include "tools/snapshot/client/link.h"
-#include "tools/snapshot/timeline/catalog.h"
 
 /* what: "SAVED" or "VERIFIED"; time_ms: of the backup. A node that does not know the command, or a user who may not: nothing happens. */
 void report_to(struct link *l, const char *what, int64_t time_ms);

@@ -4,8 +4,8 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_NODES_H
 #define CAIRN_TOOLS_SNAPSHOT_CLIENT_NODES_H
 
+#include "persistence/timeline/manifest.h"
 #include "tools/snapshot/client/link.h"
-#include "tools/snapshot/repository/manifest.h"
 
 struct cluster_master {
     char host[MANIFEST_ADDRESS_MAX], port[8];

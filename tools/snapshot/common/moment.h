@@ -5,6 +5,7 @@
 #define CAIRN_TOOLS_SNAPSHOT_COMMON_MOMENT_H
 
 #include "base/types.h"
+#include "persistence/timeline/until.h"
 
 #include <stdbool.h>
 
@@ -25,18 +26,7 @@ bool moment_parse(const char *text, msec_t now_ms, struct moment *out);
 /* "2026-12-31T23:59:59.123Z", which moment_parse reads back. */
 const char *moment_format(msec_t time_ms, char out[MOMENT_TEXT_MAX]);
 
-/* One atomic change in the archived log, written as "1a2b3c4d:12345". */
-struct moment_entry {
-    uint32_t history; /* the first eight digits of the replication ID under which it was written */
-    lsn_t position;   /* where its frame begins */
-};
-
 bool moment_entry_parse(const char *text, struct moment_entry *out);
 const char *moment_entry_format(struct moment_entry entry, char out[MOMENT_TEXT_MAX]);
-
-static inline struct moment_entry moment_entry_of(uint64_t history_number, lsn_t position)
-{
-    return (struct moment_entry){.history = (uint32_t)(history_number >> 32), .position = position};
-}
 
 #endif

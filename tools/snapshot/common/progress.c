@@ -100,11 +100,3 @@ double progress_stop(struct progress *p)
         fprintf(stderr, "\r\033[K");
     return seconds > 0.001 ? seconds : 0.001;
 }
-
-const char *progress_moment(int64_t unix_ms, char out[PROGRESS_TEXT_MAX])
-{
-    size_t size = strlen(progress_time(unix_ms, out));
-
-    snprintf(out + size, PROGRESS_TEXT_MAX - size, ".%03d", (int)(unix_ms % 1000));
-    return out;
-}

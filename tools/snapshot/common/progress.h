@@ -33,6 +33,5 @@ const char *progress_bytes(uint64_t bytes, char out[PROGRESS_TEXT_MAX]);
 /* "2026-12-31 23:59:59", UTC */
 const char *progress_time(int64_t unix_ms, char out[PROGRESS_TEXT_MAX]);
 /* "2026-12-31 23:59:59.999", UTC */
-const char *progress_moment(int64_t unix_ms, char out[PROGRESS_TEXT_MAX]);
 
 #endif

@@ -5,8 +5,9 @@
 
 #include "persistence/archive_notes.h"
 #include "persistence/segment.h"
+#include "persistence/timeline/catalog.h"
 #include "tools/snapshot/repository/pruned.h"
-#include "tools/snapshot/timeline/catalog.h"
+#include "tools/snapshot/repository/repository.h"
 
 static const char damaged[] = "is damaged in the source";
 
@@ -36,7 +37,7 @@ enum err copy_decrypt(const struct copy_sides *sides, const struct object *o, st
         name = f.id;
     else if (o->kind == KIND_HISTORY) /* encrypted_vfs.h: only the last folder is part of the name */
         name = strchr(name, '/') + 1;
-    return repository_decrypt(sides->folder, name, stored, out);
+    return stored_decrypt(repository_stored(sides->folder), name, stored, out);
 }
 
 enum err copy_parse_run(const struct copy_sides *sides, const struct object *o, struct archive_run *out)
@@ -225,7 +226,7 @@ static enum err check_files_of(const struct copy_sides *sides, const struct obje
     struct manifest m;
     enum err e;
 
-    TRY(repository_load(sides->folder, base_name(manifest), &m));
+    TRY(stored_load(repository_stored(sides->folder), base_name(manifest), &m));
     only_copy = first_file(sides, &m, is_only_in_destination);
     e = only_copy != NULL ? lost(find_file(sides->to, only_copy)) : OK;
     manifest_free(&m);
@@ -260,7 +261,7 @@ static enum err check_pruned(const struct copy_sides *sides, const struct pruned
         return OK;
     if (is_beginning && !sides->opaque) {
         if (*c == NULL)
-            TRY(catalog_read(sides->folder, c));
+            TRY(catalog_read(repository_stored(sides->folder), c));
         if (precedes_backups(*c, o))
             return OK;
     }

@@ -3,9 +3,11 @@
  */
 #include "tools/snapshot/client/parts.h"
 
+#include "base/timestamp.h"
+#include "persistence/timeline/ranges.h"
 #include "tools/snapshot/common/progress.h"
-#include "tools/snapshot/timeline/owners.h"
-#include "tools/snapshot/timeline/ranges.h"
+#include "tools/snapshot/repository/repository.h"
+#include "tools/snapshot/timeline/owner_names.h"
 
 #include <inttypes.h>
 
@@ -53,7 +55,7 @@ static void owner_print(const struct catalog *c, size_t owner)
         bool pending = r->gap != NULL && r->failure == SOURCES_NOT_YET && r + 1 == ranges.all + ranges.count;
 
         printf("  %-12s%s to %s UTC%s%s\n", r->gap == NULL ? "restorable" : pending ? "incomplete" : "gap",
-               progress_moment(r->from_ms, from), progress_moment(r->to_ms, to), r->gap != NULL ? ": " : "", r->gap != NULL ? r->gap : "");
+               timestamp_format(r->from_ms, from), timestamp_format(r->to_ms, to), r->gap != NULL ? ": " : "", r->gap != NULL ? r->gap : "");
     }
     ranges_free(&ranges);
 }
@@ -119,7 +121,7 @@ static void json_time(const char *name, msec_t time_ms)
 {
     char text[PROGRESS_TEXT_MAX];
 
-    (void)progress_moment(time_ms, text);
+    (void)timestamp_format(time_ms, text);
     text[strcspn(text, " ")] = 'T';
     printf("\"%s\": \"%sZ\", \"%s_ms\": %lld", name, text, name, (long long)time_ms);
 }
@@ -217,7 +219,7 @@ static enum err list(const char **words, size_t count)
 
     (void)count;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
-    e = catalog_read(r, &c);
+    e = catalog_read(repository_stored(r), &c);
     if (e == OK && owner_name != NULL)
         e = owners_find(c, owner_name, &l.only);
     if (e == OK) {

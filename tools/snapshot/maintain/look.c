@@ -4,13 +4,15 @@
 #include "tools/snapshot/client/parts.h"
 
 #include "base/alloc.h"
+#include "base/timestamp.h"
+#include "persistence/timeline/ranges.h"
 #include "tools/snapshot/backup/report.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
+#include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/restore/drill.h"
 #include "tools/snapshot/timeline/archived.h"
 #include "tools/snapshot/timeline/lost_run.h"
-#include "tools/snapshot/timeline/ranges.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -153,7 +155,7 @@ static enum err verify_open(struct verify *v, const char *path)
 {
     TRY(repository_open(path, REPOSITORY_READ, &v->repository));
     drill.repository = v->repository;
-    return catalog_read(v->repository, &v->catalog);
+    return catalog_read(repository_stored(v->repository), &v->catalog);
 }
 
 static void verify_close(struct verify *v)
@@ -167,16 +169,16 @@ static void verify_close(struct verify *v)
 /* A reader of a bucket has no lock, so prune may have run while the files were read. The rest is then checked against a new listing. */
 static enum err follow_prune(struct verify *v, const char *path)
 {
-    struct repository_names names;
+    struct stored_names names;
     bool pruned;
 
     if (!s3_is_url(path))
         return OK;
-    TRY(repository_names(v->repository, &names));
+    TRY(stored_names(repository_stored(v->repository), &names));
     pruned = v->vanished || names.count < v->catalog->backup_count;
     for (size_t i = 0; i < v->catalog->backup_count && !pruned; i++)
         pruned = strcmp(names.names[i], v->catalog->backups[i].name) != 0;
-    repository_names_free(&names);
+    stored_names_free(&names);
     if (!pruned)
         return OK;
     verify_close(v);
@@ -214,7 +216,7 @@ static void verify_contents(struct verify *v)
     }
     if (c->log_damage != NULL)
         found(v, c->log_damage);
-    else if (lost_run_check(c, CATALOG_NONE) != OK)
+    else if (lost_run_check(v->repository, c, CATALOG_NONE) != OK)
         found(v, err_text());
     for (size_t i = 0; i < c->run_count; i++)
         if (archived_verify(c, &c->runs[i], &v->progress) != OK)
@@ -253,7 +255,7 @@ static void verify_gaps(struct verify *v, size_t owner)
         if (r->gap == NULL || (last && is_usual_end(v->catalog, owner, r)))
             continue;
         v->open_gaps += open && last;
-        printf("gap:owner %s, %s to %s UTC: %s\n", o->id, progress_moment(r->from_ms, from), progress_moment(r->to_ms, to), r->gap);
+        printf("gap:owner %s, %s to %s UTC: %s\n", o->id, timestamp_format(r->from_ms, from), timestamp_format(r->to_ms, to), r->gap);
     }
     ranges_free(&ranges);
 }

@@ -12,9 +12,10 @@
 #include "base/alloc.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
+#include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/repository/uploads.h"
 #include "tools/snapshot/timeline/archived.h"
-#include "tools/snapshot/timeline/owners.h"
+#include "tools/snapshot/timeline/owner_names.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -61,7 +62,7 @@ static bool same_period(int rule, msec_t a_ms, msec_t b_ms)
 static bool same_series(const struct catalog *c, const struct catalog_backup *a, const struct catalog_backup *b)
 {
     return a->owner == b->owner && a->partial == b->partial && a->superseded == b->superseded &&
-           (!a->partial || owners_root(c, a->histories[0]) == owners_root(c, b->histories[0]));
+           (!a->partial || catalog_root(c, a->histories[0]) == catalog_root(c, b->histories[0]));
 }
 
 static void choose_in_series(struct prune *p, size_t newest)
@@ -128,7 +129,7 @@ static void keep_base(struct prune *p, size_t kept, size_t history)
         if (catalog_base_in(p->catalog, history, &p->catalog->backups[i]) != NULL && (base == CATALOG_NONE || !p->stays[base]))
             base = i;
     if (base != CATALOG_NONE)
-        p->stays[base] = p->needs_base[owners_root(p->catalog, history)] = true;
+        p->stays[base] = p->needs_base[catalog_root(p->catalog, history)] = true;
 }
 
 /* In ascending order, so that a backup which stays only as a base keeps no other. */
@@ -208,6 +209,7 @@ static enum err sweep_log(struct prune *p)
     struct archived_pruned log = {.stays = p->stays, .chosen = p->chosen, .needs_base = p->needs_base, .only = p->only, .all = delete_all,
                                   .dry_run = dry_run, .record = &p->record};
 
+    log.repository = p->repository;
     TRY(archived_prune(p->catalog, &log));
     p->files += log.files;
     p->bytes += log.bytes;
@@ -288,14 +290,14 @@ static enum err check_replacements(const struct prune *p)
 /* A backup that the listing has missed would lose its files, so a second listing must agree with the first. */
 static enum err listing_confirm(const struct prune *p)
 {
-    struct repository_names again;
+    struct stored_names again;
     bool same;
 
-    TRY(repository_names(p->repository, &again));
+    TRY(stored_names(repository_stored(p->repository), &again));
     same = again.count == p->catalog->backup_count;
     for (size_t i = 0; i < again.count && same; i++)
         same = strcmp(again.names[i], p->catalog->backups[i].name) == 0;
-    repository_names_free(&again);
+    stored_names_free(&again);
     return same ? OK : err_set(ERR_BUSY, "two listings of the backups differ");
 }
 
@@ -375,7 +377,7 @@ static enum err prune(const char **words, size_t count)
     if (!rules && !delete_all)
         return err_set(ERR_INVALID, "specify what to keep, for example --keep-daily 7: without a rule all backups would be deleted");
     TRY(repository_open(words[0], REPOSITORY_DELETE, &p.repository));
-    e = catalog_read(p.repository, &p.catalog);
+    e = catalog_read(repository_stored(p.repository), &p.catalog);
     if (e == OK)
         e = prune_all(&p);
     if (e == OK)

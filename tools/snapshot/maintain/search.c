@@ -10,10 +10,11 @@
 #include "base/clock.h"
 #include "persistence/wal_reader.h"
 #include "tools/snapshot/common/moment.h"
+#include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/timeline/coverage.h"
 #include "tools/snapshot/timeline/entry.h"
 #include "tools/snapshot/timeline/lost_run.h"
-#include "tools/snapshot/timeline/owners.h"
+#include "tools/snapshot/timeline/owner_names.h"
 #include "tools/snapshot/timeline/recent.h"
 
 #include <errno.h>
@@ -35,6 +36,7 @@ struct start {
 };
 
 struct search {
+    const struct repository *repository;
     const struct catalog *catalog;
     size_t owner; /* CATALOG_NONE: all */
     struct entry_filter filter;
@@ -247,7 +249,7 @@ static enum err search_all(struct search *s)
         return err_set(ERR_CORRUPT, "entries may be missing, because the archived log is damaged (%s)", s->catalog->log_damage);
     if (s->unreadable > 0)
         return err_set(ERR_CORRUPT, "entries may be missing, because parts of the archived log could not be read");
-    TRY(lost_run_check(s->catalog, s->owner));
+    TRY(lost_run_check(s->repository, s->catalog, s->owner));
     if (s->found == 0)
         fprintf(stderr, "no entry matches. \"cairn-snapshot list\" shows which times are archived\n");
     if (has_enough(s))
@@ -309,7 +311,8 @@ static enum err catalog_await(const struct repository *r, struct search *s, stru
     for (bool first = true;; first = false) {
         struct coverage wanted;
 
-        TRY(catalog_read(r, catalog));
+        TRY(catalog_read(repository_stored(r), catalog));
+        s->repository = r;
         s->catalog = *catalog;
         if (s->catalog->run_count == 0 && s->catalog->log_damage == NULL)
             return err_set(ERR_NOT_FOUND, "the repository holds no archived log: set archive-repository on the nodes");

@@ -4,7 +4,6 @@
 #include "tools/snapshot/repository/repository_priv.h"
 
 #include "base/alloc.h"
-#include "base/hash.h"
 #include "persistence/atomic_file.h"
 #include "persistence/encrypted/encrypted_vfs.h"
 
@@ -17,7 +16,7 @@
 const char *repository_key_file;
 struct s3_options repository_s3;
 
-enum { FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16, SMALL_BYTES_MAX = 16 << 10 };
+enum { FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16 };
 
 bool repository_is_plain_folder(const struct repository *r)
 {
@@ -49,21 +48,9 @@ uint64_t repository_file_bytes(const struct repository *r, uint64_t bytes)
     return r->encrypted ? encrypted_size(bytes) : bytes;
 }
 
-enum err repository_decrypt(const struct repository *r, const char *name, struct slice stored, struct buf *out)
+struct stored repository_stored(const struct repository *r)
 {
-    struct encrypted_run *run;
-    enum err e;
-
-    if (!r->encrypted) {
-        buf_append_slice(out, stored);
-        return OK;
-    }
-    run = encrypted_begin(&r->key, name, DECRYPT);
-    e = encrypted_add(run, stored, out);
-    if (e == OK)
-        e = encrypted_end(run, out);
-    encrypted_free(run);
-    return e;
+    return (struct stored){.path = r->path, .vfs = r->vfs, .bare = r->bare, .key = repository_key(r)};
 }
 
 static enum err repository_full(const char *path)
@@ -237,7 +224,7 @@ const struct repository_file *repository_find_listed(const struct repository *r,
 
 const char *repository_file_name(const struct repository_file *f, char out[REPOSITORY_NAME_MAX])
 {
-    snprintf(out, REPOSITORY_NAME_MAX, "files/%.2s/%s.%016" PRIx64, f->id, f->id, f->sum);
+    snprintf(out, REPOSITORY_NAME_MAX, STORED_FILE_FORMAT, f->id, f->id, f->sum);
     return out;
 }
 
@@ -258,40 +245,6 @@ enum err repository_file_open(const struct repository *r, const struct repositor
     char name[REPOSITORY_NAME_MAX];
 
     return r->medium->read(r, repository_file_name(f, name), fd);
-}
-
-enum err repository_read_small(const struct repository *r, const struct manifest_node *n, const char *path, struct buf *out)
-{
-    const struct repository_file *f;
-    uint8_t bytes[SMALL_BYTES_MAX];
-    size_t i = 0;
-    ssize_t size;
-    int fd;
-    enum err e;
-
-    while (i < n->count && strcmp(n->files[i].path, path) != 0)
-        i++;
-    f = i < n->count ? repository_find_listed(r, &n->files[i]) : NULL;
-    if (f == NULL)
-        return err_set(i < n->count ? ERR_CORRUPT : ERR_NOT_FOUND, "the repository lacks the file %s of %s", path, n->address);
-    if ((e = repository_file_open(r, f, &fd)) != OK)
-        return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
-    if ((size = read(fd, bytes, sizeof bytes)) < 0)
-        e = repository_failed(f->id);
-    else if (hash_sum(slice_of(bytes, (size_t)size)) != f->sum)
-        e = err_set(ERR_CORRUPT, "the file %s of %s (%s) is damaged", path, n->address, f->id);
-    close(fd);
-    return e == OK ? repository_decrypt(r, f->id, slice_of(bytes, (size_t)size), out) : e;
-}
-
-enum err repository_read_settings(const struct repository *r, const struct manifest_node *n, struct settings *out)
-{
-    struct buf text = {0};
-    enum err e = repository_read_small(r, n, SETTINGS_PATH, &text);
-
-    *out = e == OK ? settings_parse(buf_slice(&text)) : (struct settings){.known = false};
-    buf_free(&text);
-    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 enum err repository_draft_begin(struct repository *r, struct repository_draft *out)
@@ -323,80 +276,6 @@ enum err repository_file_remove(struct repository *r, const struct repository_fi
 }
 
 /* ---- Manifests ---- */
-
-static void add_name(void *context, const char *name)
-{
-    struct repository_names *n = context;
-
-    if (!manifest_name_valid(name) || strstr(name, ".tmp") != NULL)
-        return;
-    ALLOC_GROW_BY_COUNT(n->names, n->count);
-    memcpy(n->names[n->count++], name, strlen(name) + 1);
-}
-
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(a, b);
-}
-
-enum err repository_names(const struct repository *r, struct repository_names *out)
-{
-    struct repository_names n = {.count = 0};
-    char path[VFS_PATH_MAX];
-
-    inside(r, "snapshots", path);
-    TRY(r->vfs->list(r->vfs->context, path, add_name, &n));
-    if (n.count > 0)
-        qsort(n.names, n.count, sizeof *n.names, by_name);
-    *out = n;
-    return OK;
-}
-
-void repository_names_free(struct repository_names *n)
-{
-    free(n->names);
-    *n = (struct repository_names){.count = 0};
-}
-
-static enum err newest(const struct repository *r, char out[MANIFEST_NAME_MAX])
-{
-    struct repository_names n;
-    enum err e = OK;
-
-    TRY(repository_names(r, &n));
-    if (n.count > 0)
-        memcpy(out, n.names[n.count - 1], MANIFEST_NAME_MAX);
-    else
-        e = err_set(ERR_NOT_FOUND, "%s holds no backup", r->path);
-    repository_names_free(&n);
-    return e;
-}
-
-enum err repository_load(const struct repository *r, const char *name, struct manifest *out)
-{
-    char path[VFS_PATH_MAX], latest[MANIFEST_NAME_MAX];
-    struct buf text = {0};
-    enum err e;
-
-    if (strcmp(name, "latest") == 0) {
-        TRY(newest(r, latest));
-        name = latest;
-    }
-    if (!manifest_name_valid(name))
-        return err_set(ERR_NOT_FOUND, "%s is not a valid backup name", name);
-    inside(r, "snapshots", path);
-    e = atomic_file_read(r->vfs, path, name, MANIFEST_BYTES_MAX, &text);
-    if (e == ERR_NOT_FOUND)
-        return err_set(e, "%s holds no backup %s (cairn-snapshot list %s)", r->path, name, r->path);
-    if (e == OK)
-        e = manifest_parse(buf_slice(&text), out);
-    if (e == OK && strcmp(out->name, name) != 0) {
-        manifest_free(out);
-        e = err_set(ERR_CORRUPT, "it was renamed");
-    }
-    buf_free(&text);
-    return e == OK ? OK : err_context(e, "%s/%s", path, name);
-}
 
 enum err repository_save(struct repository *r, const struct manifest *m)
 {

@@ -12,9 +12,8 @@
 
 #include "persistence/encrypted/encrypted_file.h"
 #include "persistence/s3/s3.h"
+#include "persistence/timeline/stored.h"
 #include "persistence/vfs.h"
-#include "tools/snapshot/repository/manifest.h"
-#include "tools/snapshot/repository/settings.h"
 
 enum repository_use {
     REPOSITORY_READ,
@@ -50,11 +49,9 @@ void repository_close(struct repository *r); /* accepts NULL */
 const char *repository_path(const struct repository *r);
 const struct key *repository_key(const struct repository *r); /* NULL: it is not encrypted, or no key was named */
 struct vfs *repository_vfs(const struct repository *r);       /* for its manifests and the archived log */
+struct stored repository_stored(const struct repository *r);  /* valid until the repository is closed */
 struct slice repository_mark(const struct repository *r);
 bool repository_is_plain_folder(const struct repository *r); /* a server can open its files where they are */
-
-/* Appends the content of a stored file, decrypted if there is a key. name: as in encrypted_file.h. ERR_CORRUPT: it was altered. */
-enum err repository_decrypt(const struct repository *r, const char *name, struct slice stored, struct buf *out) WARN_UNUSED;
 
 /* Calls `each` with a relative path and the stored size of every file in or below a folder, whose path begins with the repository's. */
 typedef void repository_size(void *context, const char *name, uint64_t bytes);
@@ -79,11 +76,6 @@ void repository_file_path(const struct repository *r, const struct repository_fi
 /* For reading, from its beginning; the caller closes it. */
 enum err repository_file_open(const struct repository *r, const struct repository_file *f, int *fd) WARN_UNUSED;
 
-/* Appends a file of a node that has at most 16 KB, checked and decrypted. ERR_NOT_FOUND: the manifest does not list that path. */
-enum err repository_read_small(const struct repository *r, const struct manifest_node *n, const char *path, struct buf *out) WARN_UNUSED;
-/* They are zeroed if the backup does not record them. */
-enum err repository_read_settings(const struct repository *r, const struct manifest_node *n, struct settings *out) WARN_UNUSED;
-
 /* "files/<2>/<id>.<sum>", below the repository, and back. */
 enum { REPOSITORY_NAME_MAX = 80 };
 const char *repository_file_name(const struct repository_file *f, char out[REPOSITORY_NAME_MAX]);
@@ -103,17 +95,6 @@ enum err repository_file_remove(struct repository *r, const struct repository_fi
 
 /* ---- Manifests ---- */
 
-enum { MANIFEST_BYTES_MAX = 1 << 30 };
-
-struct repository_names {
-    char (*names)[MANIFEST_NAME_MAX]; /* the oldest first */
-    size_t count;
-};
-enum err repository_names(const struct repository *r, struct repository_names *out) WARN_UNUSED;
-void repository_names_free(struct repository_names *n);
-
-/* name "latest": the newest one. ERR_NOT_FOUND, ERR_CORRUPT. */
-enum err repository_load(const struct repository *r, const char *name, struct manifest *out) WARN_UNUSED;
 enum err repository_save(struct repository *r, const struct manifest *m) WARN_UNUSED;
 enum err repository_remove(struct repository *r, const char *name) WARN_UNUSED;
 

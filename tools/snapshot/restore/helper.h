@@ -4,9 +4,10 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_HELPER_H
 #define CAIRN_TOOLS_SNAPSHOT_RESTORE_HELPER_H
 
+#include "persistence/timeline/sources.h"
 #include "persistence/vfs.h"
 #include "tools/snapshot/client/link.h"
-#include "tools/snapshot/timeline/sources.h"
+#include "tools/snapshot/repository/repository.h"
 
 struct helper;
 
@@ -36,7 +37,7 @@ struct helper_data {
     const struct repository *repository;
     const struct source *source;
     const char *program;
-    bool *slots; /* as in way_write */
+    bool *slots; /* as in replay_write */
 };
 enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], struct helper **out) WARN_UNUSED;
 

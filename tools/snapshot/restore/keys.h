@@ -4,10 +4,11 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_KEYS_H
 #define CAIRN_TOOLS_SNAPSHOT_RESTORE_KEYS_H
 
+#include "persistence/timeline/sources.h"
 #include "tools/snapshot/client/functions.h"
 #include "tools/snapshot/client/target.h"
 #include "tools/snapshot/common/progress.h"
-#include "tools/snapshot/timeline/sources.h"
+#include "tools/snapshot/repository/repository.h"
 
 struct keys_copy {
     struct link *from;         /* nobody writes to it */

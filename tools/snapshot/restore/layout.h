@@ -4,7 +4,7 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_LAYOUT_H
 #define CAIRN_TOOLS_SNAPSHOT_RESTORE_LAYOUT_H
 
-#include "tools/snapshot/timeline/sources.h"
+#include "persistence/timeline/sources.h"
 
 #include <netinet/in.h>
 

@@ -17,7 +17,7 @@
 #include "tools/snapshot/common/destination.h"
 #include "tools/snapshot/repository/file_writer.h"
 #include "tools/snapshot/restore/seam.h"
-#include "tools/snapshot/timeline/way.h"
+#include "tools/snapshot/timeline/replay.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -182,7 +182,7 @@ static enum err fill(struct placing *g)
     if (s->node != NULL && s->until.wanted)
         TRY(seam_check(s, path));
     if (s->until.wanted)
-        TRY(way_write(s, path, g->p->slots));
+        TRY(replay_write(s, path, g->p->slots));
     snprintf(note, sizeof note, NOTE_START "%s\n", until_describe(&s->until, moment));
     TRY(atomic_file_write(vfs_posix(), path, RESTORED_FILE, slice_str(note)));
     return geteuid() != 0 ? OK : destination_give(path, &g->owner);

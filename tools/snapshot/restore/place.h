@@ -4,14 +4,16 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_PLACE_H
 #define CAIRN_TOOLS_SNAPSHOT_RESTORE_PLACE_H
 
+#include "persistence/timeline/sources.h"
 #include "tools/snapshot/common/progress.h"
-#include "tools/snapshot/timeline/sources.h"
+#include "tools/snapshot/repository/repository.h"
+#include "tools/snapshot/timeline/until_option.h"
 
 struct place {
     const struct repository *repository;
     const struct source *source;
     struct slice nodes_conf;   /* of a cluster node; empty: none */
-    bool *slots;               /* as in way_write */
+    bool *slots;               /* as in replay_write */
     bool link;                 /* sorted files may be links into the repository: for who only reads them */
     struct progress *progress; /* of bytes */
 };

@@ -99,7 +99,7 @@ static enum err restore_plan(const struct repository *r, struct plan *plan, cons
     struct rejoin rejoin;
     enum err e;
 
-    TRY(sources_read_settings(&plan->sources, r));
+    TRY(plan_read_settings(r, plan));
     if (key_pattern != NULL)
         return restore_keys(r, plan);
     if (!rejoins)

@@ -7,7 +7,7 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_RESTORE_SEAM_H
 #define CAIRN_TOOLS_SNAPSHOT_RESTORE_SEAM_H
 
-#include "tools/snapshot/timeline/sources.h"
+#include "persistence/timeline/sources.h"
 
 /* `dir` holds the log of the source's node of the backup. ERR_CORRUPT: the archive has other writes at the end of that log. */
 enum err seam_check(const struct source *s, const char *dir) WARN_UNUSED;

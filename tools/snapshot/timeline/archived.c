@@ -5,7 +5,7 @@
 
 #include "base/folder.h"
 #include "persistence/segment_dir.h"
-#include "tools/snapshot/timeline/owners.h"
+#include "persistence/timeline/owners.h"
 
 #include <stdio.h>
 
@@ -57,11 +57,11 @@ static enum err segments_remove(const struct catalog *c, const struct segment_di
     if (count == 0)
         return OK;
     freed.last = d->first[count - 1];
-    TRY(repository_sizes(c->repository, d->path, freed_add, &freed));
+    TRY(repository_sizes(io->repository, d->path, freed_add, &freed));
     io->files += count;
     io->bytes += freed.bytes;
     segment_name(name, ARCHIVE_GENERATION, freed.last);
-    vfs_path(path, d->path + strlen(repository_path(c->repository)) + 1, name);
+    vfs_path(path, d->path + strlen(c->stored.path) + 1, name);
     pruned_add(io->record, path);
     TRY(pruned_save_if_room(io->record));
     for (size_t i = 0; i < count && !io->dry_run; i++) {
@@ -155,7 +155,7 @@ static const struct catalog_backup *oldest_kept(const struct catalog *c, size_t 
  */
 static lsn_t first_needed(const struct catalog *c, size_t history, const bool *stays)
 {
-    size_t root = owners_root(c, history), owner = c->histories[history].owner;
+    size_t root = catalog_root(c, history), owner = c->histories[history].owner;
     lsn_t needed = UINT64_MAX;
 
     for (size_t i = 0; i < c->backup_count; i++) {
@@ -165,7 +165,7 @@ static lsn_t first_needed(const struct catalog *c, size_t history, const bool *s
         if (!stays[i] || b->owner != owner || b->superseded)
             continue;
         for (size_t node = 0; node < b->manifest.count; node++)
-            if (owners_root(c, b->histories[node]) == root) {
+            if (catalog_root(c, b->histories[node]) == root) {
                 has = true;
                 needed = b->manifest.nodes[node].position < needed ? b->manifest.nodes[node].position : needed;
             }
@@ -180,7 +180,7 @@ enum err archived_prune(const struct catalog *c, struct archived_pruned *io)
     for (size_t i = 0; i < c->run_count; i++) {
         const struct catalog_run *r = &c->runs[i];
         size_t owner = c->histories[r->history].owner;
-        const bool *stays = io->needs_base[owners_root(c, r->history)] ? io->stays : io->chosen;
+        const bool *stays = io->needs_base[catalog_root(c, r->history)] ? io->stays : io->chosen;
         const struct catalog_backup *oldest = oldest_kept(c, owner, stays);
         char path[VFS_PATH_MAX];
 

@@ -4,18 +4,20 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_ARCHIVED_H
 #define CAIRN_TOOLS_SNAPSHOT_TIMELINE_ARCHIVED_H
 
+#include "persistence/timeline/catalog.h"
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/repository/pruned.h"
-#include "tools/snapshot/timeline/catalog.h"
+#include "tools/snapshot/repository/repository.h"
 
 /* Reads all frames of a run. */
 enum err archived_verify(const struct catalog *c, const struct catalog_run *run, struct progress *progress) WARN_UNUSED;
 
 /* Deletes what no restore from the backups that stay can need. */
 struct archived_pruned {
+    const struct repository *repository;
     const bool *chosen;     /* by backup of the catalog: a rule keeps it */
     const bool *stays;      /* the same, and those that stay as the base of a master which a chosen backup lacks */
-    const bool *needs_base; /* by root history (owners_root): it is such a master, so its log is kept from that base on */
+    const bool *needs_base; /* by root history (catalog_root): it is such a master, so its log is kept from that base on */
     size_t only;            /* an owner; CATALOG_NONE: all */
     bool all;               /* that owner's whole log goes */
     bool dry_run;           /* only count */

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/timeline/coverage.h"
 
-#include "tools/snapshot/timeline/ranges.h"
+#include "persistence/timeline/ranges.h"
 #include "tools/snapshot/timeline/recent.h"
 
 #include <stdio.h>

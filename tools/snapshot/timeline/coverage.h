@@ -6,7 +6,7 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_COVERAGE_H
 #define CAIRN_TOOLS_SNAPSHOT_TIMELINE_COVERAGE_H
 
-#include "tools/snapshot/timeline/catalog.h"
+#include "persistence/timeline/catalog.h"
 
 struct coverage {
     const struct catalog *catalog;

@@ -4,7 +4,7 @@
 #include "tools/snapshot/timeline/lost_run.h"
 
 #include "persistence/segment_dir.h"
-#include "tools/snapshot/timeline/owners.h"
+#include "persistence/timeline/owners.h"
 
 #include <stdio.h>
 
@@ -85,10 +85,10 @@ static enum err check_folder(const struct catalog *c, const char *folder, size_t
     return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "%s is missing, so archived changes after the last backup cannot be read", text) : e;
 }
 
-enum err lost_run_check(const struct catalog *c, size_t owner)
+enum err lost_run_check(const struct repository *r, const struct catalog *c, size_t owner)
 {
     struct buf names = {0};
-    enum err e = repository_sizes(c->repository, c->log_dir, add_if_notes, &names);
+    enum err e = repository_sizes(r, c->log_dir, add_if_notes, &names);
 
     for (size_t at = 0; at < names.size && (e == OK || e == ERR_NOT_FOUND); at += sizeof(struct run_name)) {
         char folder[VFS_PATH_MAX];

@@ -4,12 +4,13 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_LOST_RUN_H
 #define CAIRN_TOOLS_SNAPSHOT_TIMELINE_LOST_RUN_H
 
-#include "tools/snapshot/timeline/catalog.h"
+#include "persistence/timeline/catalog.h"
+#include "tools/snapshot/repository/repository.h"
 
 /*
  * ERR_CORRUPT: such a run has changes that are newer than its owner's last backup, so the archive seems to end earlier than it does.
  * With CATALOG_NONE, all runs are checked, including those whose owner is not known.
  */
-enum err lost_run_check(const struct catalog *c, size_t owner) WARN_UNUSED;
+enum err lost_run_check(const struct repository *r, const struct catalog *c, size_t owner) WARN_UNUSED;
 
 #endif

@@ -4,17 +4,20 @@
 #include "tools/snapshot/timeline/plan.h"
 
 #include "base/clock.h"
+#include "base/timestamp.h"
 #include "persistence/frame.h"
+#include "persistence/timeline/generations.h"
+#include "persistence/timeline/way.h"
 #include "tools/snapshot/common/progress.h"
-#include "tools/snapshot/timeline/generations.h"
+#include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/timeline/lost_run.h"
 #include "tools/snapshot/timeline/recent.h"
-#include "tools/snapshot/timeline/way.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 struct planning {
+    const struct repository *repository;
     const struct plan_options *o;
     struct plan *plan;
     const struct catalog *c;
@@ -53,7 +56,7 @@ static enum err owner_choose(struct planning *p)
         }
     if (with_backups == 0) {
         TRY(catalog_check_whole(c));
-        return err_set(ERR_NOT_FOUND, "%s holds no backup", repository_path(c->repository));
+        return err_set(ERR_NOT_FOUND, "%s holds no backup", c->stored.path);
     }
     if (with_backups == 1)
         return OK;
@@ -68,15 +71,6 @@ static enum err owner_choose(struct planning *p)
     owners_print_choices(c);
     return err_set(ERR_INVALID, "the repository holds backups of %zu servers or clusters: choose one with --owner, or name a backup",
                    with_backups);
-}
-
-/* Whether some history of the owner continues a node of the backup. */
-static bool is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner)
-{
-    for (size_t i = 0; i < c->history_count; i++)
-        if (c->histories[i].owner == owner && catalog_base_in(c, i, b) != NULL)
-            return true;
-    return false;
 }
 
 /*
@@ -105,33 +99,6 @@ static enum err rivals_check(const struct planning *p)
 
 /* ---- The backup ---- */
 
-static bool is_before(const struct manifest *m, const struct until *u, size_t node)
-{
-    return !u->wanted || (m->time_ms <= u->time_ms && (node >= m->count || m->nodes[node].position <= u->position));
-}
-
-const struct catalog_backup *plan_backup_before(const struct catalog *c, size_t owner, const struct until *u, size_t node)
-{
-    const struct catalog_backup *partial = NULL, *inherited = NULL;
-
-    for (size_t i = c->backup_count; i-- > 0;) {
-        const struct catalog_backup *b = &c->backups[i];
-
-        if (b->damage != NULL || b->superseded || !is_before(&b->manifest, u, node))
-            continue;
-        if (u->wanted && generations_left_behind(c, b, u->time_ms))
-            continue;
-        if (b->owner == owner && !b->partial)
-            return b;
-        if (b->owner == owner && partial == NULL)
-            partial = b;
-        if (b->owner != owner && inherited == NULL && u->wanted && u->time_ms >= c->owners[owner].started_ms &&
-            is_continued_by(c, b, owner))
-            inherited = b;
-    }
-    return partial != NULL ? partial : inherited;
-}
-
 /* A damaged backup may be a newer one of the same owner, and backups of other shards may be what is wanted. */
 static enum err latest_check(const struct planning *p)
 {
@@ -144,7 +111,7 @@ static enum err latest_check(const struct planning *p)
         if (b->damage != NULL)
             fprintf(stderr, "warning: backup %s is damaged and is not considered\n", b->name);
         if (p->backup->partial && b->owner == p->owner && b->partial &&
-            owners_root(c, b->histories[0]) != owners_root(c, p->backup->histories[0]))
+            catalog_root(c, b->histories[0]) != catalog_root(c, p->backup->histories[0]))
             return err_set(ERR_INVALID, "this cluster has only backups of single shards: name the backup to use");
     }
     if (p->backup->partial)
@@ -162,17 +129,17 @@ static enum err backup_choose(struct planning *p)
     if (strcmp(p->o->name, "latest") == 0) {
         if (p->o->owner == NULL)
             TRY(owner_choose(p));
-        p->backup = plan_backup_before(c, p->owner, &p->plan->until, node);
+        p->backup = sources_backup_before(c, p->owner, &p->plan->until, node);
         if (p->backup != NULL)
             return latest_check(p);
         TRY(catalog_check_whole(c));
-        return err_set(ERR_NOT_FOUND, "%s holds no backup %s", repository_path(c->repository),
+        return err_set(ERR_NOT_FOUND, "%s holds no backup %s", c->stored.path,
                        p->plan->until.wanted ? "from before that moment" : "of that owner: add --until to restore from its archived log");
     }
     for (p->backup = c->backups; p->backup < c->backups + c->backup_count && strcmp(p->backup->name, p->o->name) != 0;)
         p->backup++;
     if (p->backup == c->backups + c->backup_count)
-        return err_set(ERR_NOT_FOUND, "%s holds no backup %s (cairn-snapshot list)", repository_path(c->repository), p->o->name);
+        return err_set(ERR_NOT_FOUND, "%s holds no backup %s (cairn-snapshot list)", c->stored.path, p->o->name);
     if (p->backup->damage != NULL)
         return err_set(ERR_CORRUPT, "backup %s is damaged: %s", p->backup->name, p->backup->damage);
     if (p->plan->until.wanted && (p->backup->superseded || generations_left_behind(c, p->backup, p->plan->until.time_ms)))
@@ -180,10 +147,11 @@ static enum err backup_choose(struct planning *p)
                        p->backup->name);
     if (p->o->owner == NULL)
         p->owner = p->backup->owner;
-    if (p->owner != p->backup->owner && (!p->plan->until.wanted || !is_continued_by(c, p->backup, p->owner)))
+    if (p->owner != p->backup->owner && (!p->plan->until.wanted || !catalog_is_continued_by(c, p->backup, p->owner)))
         return err_set(ERR_INVALID, "backup %s belongs to %s", p->backup->name, c->owners[p->backup->owner].id);
-    return is_before(&p->backup->manifest, &p->plan->until, node) ? OK
-                                                                  : err_set(ERR_INVALID, "backup %s is later than that moment", p->o->name);
+    if (!sources_backup_is_before(&p->backup->manifest, &p->plan->until, node))
+        return err_set(ERR_INVALID, "backup %s is later than that moment", p->o->name);
+    return OK;
 }
 
 static void as_it_is(struct plan *plan)
@@ -313,7 +281,7 @@ static void latest_print(const struct plan *plan)
     for (size_t i = 0; i < plan->sources.count; i++)
         if (plan->catalog->histories[plan->sources.all[i].history].last_run->run.reached_ms == plan->until.time_ms)
             slowest = &plan->sources.all[i];
-    printf("the last moment that all nodes have archived is %s UTC", progress_moment(plan->until.time_ms, time));
+    printf("the last moment that all nodes have archived is %s UTC", timestamp_format(plan->until.time_ms, time));
     if (slowest != NULL && slowest->node != NULL)
         printf(", where the log of node %zu (%s) ends", (size_t)(slowest - plan->sources.all) + 1, slowest->node->address);
     printf("\n"
@@ -396,9 +364,9 @@ static enum err moment_find(struct planning *p)
         const struct source *s = &plan->sources.all[i];
 
         if (s->ends_early)
-            printf("slots that were being moved key by key are restored as of %s UTC\n", progress_moment(s->until.time_ms, time));
+            printf("slots that were being moved key by key are restored as of %s UTC\n", timestamp_format(s->until.time_ms, time));
         else
-            printf("the log was archived until %s UTC\n", progress_moment(p->c->histories[s->history].last_run->run.reached_ms, time));
+            printf("the log was archived until %s UTC\n", timestamp_format(p->c->histories[s->history].last_run->run.reached_ms, time));
     }
     return e;
 }
@@ -430,7 +398,8 @@ static enum err choose(struct planning *p)
     }
     if (p->c->log_damage != NULL)
         return err_set(ERR_CORRUPT, "the archived log is damaged (%s): restore a backup without --until", p->c->log_damage);
-    if (p->plan->until.time_ms == INT64_MAX && p->plan->until.position == UINT64_MAX && (e = lost_run_check(p->c, p->owner)) != OK)
+    if (p->plan->until.time_ms == INT64_MAX && p->plan->until.position == UINT64_MAX &&
+        (e = lost_run_check(p->repository, p->c, p->owner)) != OK)
         return err_context(e, "name a time that \"cairn-snapshot list\" shows");
     TRY(entry_check(p));
     TRY(rivals_check(p));
@@ -448,7 +417,7 @@ static enum err choose(struct planning *p)
 
 static enum err read_and_choose(const struct repository *r, struct planning *p)
 {
-    TRY(catalog_read(r, &p->plan->catalog));
+    TRY(catalog_read(repository_stored(r), &p->plan->catalog));
     p->c = p->plan->catalog;
     if (p->plan->until.before_entry)
         TRY(recent_entry_find(p->c, &p->plan->until, &p->entry_owner));
@@ -461,7 +430,7 @@ static enum err choose_patiently(const struct repository *r, const struct plan_o
     msec_t last_ms = clock_ms(CLOCK_REALTIME) + RECENT_WAIT_MS_MAX;
 
     for (bool first = true;; first = false) {
-        struct planning p = {.o = o, .plan = plan};
+        struct planning p = {.repository = r, .o = o, .plan = plan};
         enum err e = read_and_choose(r, &p);
 
         if (e != ERR_NOT_FOUND || !plan->until.may_wait || !p.too_early)
@@ -478,7 +447,7 @@ static enum err make(const struct repository *r, const struct plan_options *o, s
     if (o->added_masters && o->until == NULL)
         return err_set(ERR_INVALID, "--added-masters needs the backup of a cluster, and --until with a time, latest or all");
     if (o->until == NULL && o->owner == NULL && strcmp(o->name, "latest") != 0) { /* this needs nothing else of the repository */
-        TRY(repository_load(r, o->name, &plan->named));
+        TRY(stored_load(repository_stored(r), o->name, &plan->named));
         plan->backup = &plan->named;
         as_it_is(plan);
         return OK;
@@ -517,7 +486,7 @@ enum err plan_is_of_node(const struct repository *r, struct plan *p, const struc
     size_t owner;
 
     if (p->catalog == NULL) {
-        TRY(catalog_read(r, &p->catalog));
+        TRY(catalog_read(repository_stored(r), &p->catalog));
         for (const struct catalog_backup *b = p->catalog->backups; b < p->catalog->backups + p->catalog->backup_count; b++)
             if (b->damage == NULL && strcmp(b->name, p->backup->name) == 0)
                 p->owner = b->owner;
@@ -532,4 +501,21 @@ void plan_free(struct plan *p)
     sources_free(&p->sources);
     manifest_free(&p->named);
     catalog_free(p->catalog);
+}
+
+enum err plan_read_settings(const struct repository *r, struct plan *p)
+{
+    struct sources *s = &p->sources;
+    struct settings of_added = {.known = false};
+
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->all[i].node != NULL)
+            TRY(stored_read_settings(repository_stored(r), s->all[i].node, &s->all[i].settings));
+        if (s->all[i].settings.synchronous)
+            of_added = s->all[i].settings;
+    }
+    for (size_t i = 0; i < s->count; i++)
+        if (s->all[i].node == NULL)
+            s->all[i].settings = of_added;
+    return OK;
 }

@@ -4,8 +4,10 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_PLAN_H
 #define CAIRN_TOOLS_SNAPSHOT_TIMELINE_PLAN_H
 
-#include "tools/snapshot/timeline/owners.h"
-#include "tools/snapshot/timeline/sources.h"
+#include "persistence/timeline/sources.h"
+#include "tools/snapshot/repository/repository.h"
+#include "tools/snapshot/timeline/owner_names.h"
+#include "tools/snapshot/timeline/until_option.h"
 
 #define PLAN_ADDED_ROW(flag) \
     {"--added-masters", NULL, OPTION_FLAG, flag, NULL, "for a log that older versions archived: also the masters that the backup lacks"}
@@ -38,7 +40,7 @@ void plan_free(struct plan *p);
 /* Whether the repository knows a running node as one of the server or cluster that the plan restores. */
 enum err plan_is_of_node(const struct repository *r, struct plan *p, const struct link_options *node, bool *out) WARN_UNUSED;
 
-/* The newest backup not after the moment that a restore of this owner can begin with, of the whole cluster if possible; NULL: none. */
-const struct catalog_backup *plan_backup_before(const struct catalog *c, size_t owner, const struct until *u, size_t node);
+/* Fills in the sources' settings. A master that is in no backup counts as synchronous if any other one was. */
+enum err plan_read_settings(const struct repository *r, struct plan *p) WARN_UNUSED;
 
 #endif

@@ -4,6 +4,7 @@
 #include "tools/snapshot/timeline/recent.h"
 
 #include "base/clock.h"
+#include "base/timestamp.h"
 #include "persistence/frame.h"
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/timeline/entry.h"
@@ -48,28 +49,12 @@ static bool look_at(void *lookup, const struct frame *f)
     return false;
 }
 
-static bool has_written(const struct catalog_history *h, struct moment_entry entry)
-{
-    return moment_entry_of(history_number(h->replid), 0).history == entry.history;
-}
-
-bool recent_leads_through(const struct catalog *c, size_t history, struct moment_entry entry)
-{
-    for (size_t i = 0; i < c->history_count; i++) {
-        lsn_t end;
-
-        if (has_written(&c->histories[i], entry) && catalog_descends(c, history, i, &end) && entry.position < end)
-            return true;
-    }
-    return false;
-}
-
 /* own: only in the runs of the master that wrote it. Those of its successors may have copies. */
 static enum err look_up(const struct catalog *c, bool own, struct lookup *l, size_t *owner)
 {
     for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count && !l->found; r++) {
         if (l->entry.position < r->first || l->entry.position >= r->run.reached ||
-            !(own ? has_written(&c->histories[r->history], l->entry) : recent_leads_through(c, r->history, l->entry)))
+            !(own ? until_entry_is_of(c, r->history, l->entry) : until_leads_through(c, r->history, l->entry)))
             continue;
         TRY(catalog_frames(c, r, l->entry.position, look_at, l));
         *owner = c->histories[r->history].owner;
@@ -90,7 +75,7 @@ enum err recent_entry_find(const struct catalog *c, struct until *u, size_t *own
                     moment_entry_format(l.entry, entry));
     if (e == OK && u->time_ms == INT64_MAX) {
         buf_append_byte(&l.command, '\0');
-        printf("--before %s is the change at %s UTC: %s\n", moment_entry_format(l.entry, entry), progress_moment(l.time_ms, time),
+        printf("--before %s is the change at %s UTC: %s\n", moment_entry_format(l.entry, entry), timestamp_format(l.time_ms, time),
                (const char *)l.command.data);
         u->time_ms = l.time_ms - 1;
         u->before_flush = l.flushes;
@@ -102,7 +87,7 @@ enum err recent_entry_find(const struct catalog *c, struct until *u, size_t *own
 bool recent_entry_is_in(const struct catalog *c, const struct catalog_backup *b, struct moment_entry entry)
 {
     for (size_t node = 0; node < b->manifest.count; node++)
-        if (b->manifest.nodes[node].position > entry.position && recent_leads_through(c, b->histories[node], entry))
+        if (b->manifest.nodes[node].position > entry.position && until_leads_through(c, b->histories[node], entry))
             return true;
     return false;
 }
@@ -127,7 +112,7 @@ void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct 
         lsn_t start;
 
         if (c->histories[r->history].owner != owner || r->run.reached_ms < since_ms || r->run.begun_ms > until_ms ||
-            recent_leads_through(c, r->history, u->entry))
+            until_leads_through(c, r->history, u->entry))
             continue;
         if (catalog_position_at(c, r, since_ms, &start) != OK || catalog_frames(c, r, start, warn_of_flush, &until_ms) != OK)
             fprintf(stderr, "warning: cannot check whether another master was flushed before that entry: %s\n", err_text());

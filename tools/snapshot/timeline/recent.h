@@ -5,13 +5,11 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_RECENT_H
 #define CAIRN_TOOLS_SNAPSHOT_TIMELINE_RECENT_H
 
-#include "tools/snapshot/timeline/catalog.h"
-#include "tools/snapshot/timeline/until.h"
+#include "persistence/timeline/catalog.h"
+#include "tools/snapshot/timeline/until_option.h"
 
 /* Finds u->entry in the archive and sets u->time_ms to the millisecond before it. *owner: whose log has it. */
 enum err recent_entry_find(const struct catalog *c, struct until *u, size_t *owner) WARN_UNUSED;
-/* Whether the log of `history` contains the entry, as its own write or as that of an ancestor. */
-bool recent_leads_through(const struct catalog *c, size_t history, struct moment_entry entry);
 /* Whether the backup has that change already. Its time does not prove otherwise, because it comes from another machine's clock. */
 bool recent_entry_is_in(const struct catalog *c, const struct catalog_backup *b, struct moment_entry entry);
 

@@ -1,11 +1,11 @@
 /*
- * until.c - reads the values of --until and --before. The latter becomes the value "before ..." of the former.
+ * until_option.c - reads the values of --until and --before. The latter becomes the value "before ..." of the former.
  */
-#include "tools/snapshot/timeline/until.h"
+#include "tools/snapshot/timeline/until_option.h"
 
 #include "base/clock.h"
 #include "base/num.h"
-#include "persistence/frame.h"
+#include "base/timestamp.h"
 #include "tools/snapshot/common/progress.h"
 
 #include <stdio.h>
@@ -37,7 +37,7 @@ enum err until_parse(const char *text, struct until *out)
     struct moment m;
 
     if (moment_parse(value, clock_ms(CLOCK_REALTIME), &m)) {
-        printf("--%s '%s' is %s UTC\n", before ? "before" : "until", value, progress_moment(m.time_ms, time));
+        printf("--%s '%s' is %s UTC\n", before ? "before" : "until", value, timestamp_format(m.time_ms, time));
         u.time_ms = m.time_ms - before;
         u.may_wait = m.relative;
     } else if (before && moment_entry_parse(value, &u.entry)) {
@@ -66,11 +66,4 @@ const char *until_describe(const struct until *u, char out[UNTIL_TEXT_MAX])
     else
         snprintf(out, UNTIL_TEXT_MAX, "with --until %s", u->time_ms == INT64_MAX ? "all" : moment_format(u->time_ms, text));
     return out;
-}
-
-bool until_excludes(const struct until *u, const struct frame *f, lsn_t end)
-{
-    if (u->before_entry && moment_entry_of(f->head.history, end).history == u->entry.history)
-        return end > u->entry.position; /* many frames may have the entry's time */
-    return f->head.time_ms > u->time_ms || end > u->position;
 }

@@ -1,25 +1,16 @@
 /*
- * owners.h - which server or cluster each backup and each archived history belongs to, and how operators name it.
+ * owner_names.h - how operators and running nodes name the owners of a repository.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_OWNERS_H
-#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_OWNERS_H
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_OWNER_NAMES_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_OWNER_NAMES_H
 
+#include "persistence/timeline/owners.h"
 #include "tools/snapshot/client/link.h"
-#include "tools/snapshot/timeline/catalog.h"
 
 #define OWNER_ROW(text) {"--owner", NULL, OPTION_TEXT, text, "ID", "the server or cluster to use, as \"list\" shows it"}
 
-/* For catalog_read. Owners are assigned even if it fails to read a part of the archive. */
-enum err owners_assign(struct catalog *c) WARN_UNUSED;
-
-/* The oldest known history of the same server before this one. It identifies a shard through its failovers. */
-size_t owners_root(const struct catalog *c, size_t history);
-
 /* By its id, or the beginning of one of its replication ids, or an address in its backups. The error lists the owners. */
 enum err owners_find(const struct catalog *c, const char *name, size_t *out) WARN_UNUSED;
-
-/* The owner of a history, or of its nearest ancestor that has one; CATALOG_NONE: none. A restored copy does not belong to its original. */
-size_t owners_of_history(const struct catalog *c, const struct history *h);
 
 /* The owner that a running node belongs to; *out is CATALOG_NONE if the repository does not know it. */
 enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out) WARN_UNUSED;

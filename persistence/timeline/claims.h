@@ -1,10 +1,10 @@
 /*
  * claims.h - which master of a cluster owned each slot at a moment, according to the notes of the archived runs.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_CLAIMS_H
-#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_CLAIMS_H
+#ifndef CAIRN_PERSISTENCE_TIMELINE_CLAIMS_H
+#define CAIRN_PERSISTENCE_TIMELINE_CLAIMS_H
 
-#include "tools/snapshot/timeline/sources.h"
+#include "persistence/timeline/sources.h"
 
 enum { SLOT_IMPORTERS_MAX = 4 }; /* each interrupted resharding may leave one */
 

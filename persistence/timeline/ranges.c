@@ -2,10 +2,9 @@
  * ranges.c - whether a moment can be restored changes only at a backup, at the start or end of a run, and where slots move. So one moment
  * is tried for each interval between these.
  */
-#include "tools/snapshot/timeline/ranges.h"
+#include "persistence/timeline/ranges.h"
 
 #include "base/alloc.h"
-#include "tools/snapshot/timeline/plan.h"
 
 #include <stdlib.h>
 
@@ -112,7 +111,7 @@ static void intervals_add(const struct catalog *c, size_t owner, struct ranges *
 
         if (next.from_ms > next.to_ms)
             continue;
-        b = plan_backup_before(c, owner, &u, 0);
+        b = sources_backup_before(c, owner, &u, 0);
         add(finder, b, b != NULL && b->owner == owner && b->manifest.time_ms == u.time_ms, &next, out);
     }
     buf_free(&collected);

@@ -2,17 +2,17 @@
  * sources.h - where the data of a moment comes from: for each master of that moment a node of a backup, the history whose archived log
  * continues it, and the slots to take from it.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_SOURCES_H
-#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_SOURCES_H
+#ifndef CAIRN_PERSISTENCE_TIMELINE_SOURCES_H
+#define CAIRN_PERSISTENCE_TIMELINE_SOURCES_H
 
-#include "tools/snapshot/repository/settings.h"
-#include "tools/snapshot/timeline/catalog.h"
-#include "tools/snapshot/timeline/until.h"
+#include "persistence/timeline/catalog.h"
+#include "persistence/timeline/settings.h"
+#include "persistence/timeline/until.h"
 
 struct source {
     const struct manifest_node *node; /* NULL: it began empty after the backup, and its whole log is archived */
     uint64_t databases;
-    struct settings settings;         /* after sources_read_settings */
+    struct settings settings;         /* filled in by whoever restores */
     struct until until;               /* zeroed: the backup as it is */
     const struct catalog *catalog;    /* with until */
     size_t history;                   /* with until */
@@ -33,8 +33,11 @@ struct sources {
 struct source *sources_add(struct sources *s, const struct manifest *m, const struct manifest_node *node);
 void sources_free(struct sources *s); /* leaves it empty */
 
-/* A master that is in no backup counts as synchronous if any other one was. */
-enum err sources_read_settings(struct sources *s, const struct repository *r) WARN_UNUSED;
+/* The newest backup not after the moment that a restore of this owner can begin with, of the whole cluster if possible; NULL: none. */
+const struct catalog_backup *sources_backup_before(const struct catalog *c, size_t owner, const struct until *u, size_t node);
+
+/* Whether a backup is not later than the moment. A position is compared with that of this node. */
+bool sources_backup_is_before(const struct manifest *m, const struct until *u, size_t node);
 
 /* Why a moment cannot be restored. */
 enum sources_failure {

@@ -3,7 +3,7 @@
  *
  * CLUSTER RESET ends a node's history (persistence/restored.h), so a history is never in two clusters.
  */
-#include "tools/snapshot/timeline/peers.h"
+#include "persistence/timeline/peers.h"
 
 #include "base/alloc.h"
 

@@ -1,7 +1,7 @@
 /*
  * generations.c - a history is superseded from the moment at which a node of its owner first served in a later generation.
  */
-#include "tools/snapshot/timeline/generations.h"
+#include "persistence/timeline/generations.h"
 
 enum { FIRST_GENERATION = 1 }; /* it begins when the nodes get a region, and replaces nobody */
 

@@ -3,10 +3,10 @@
  *
  * A node keeps its id when it leaves a cluster and joins another one. An id therefore means something only together with a time.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_PEERS_H
-#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_PEERS_H
+#ifndef CAIRN_PERSISTENCE_TIMELINE_PEERS_H
+#define CAIRN_PERSISTENCE_TIMELINE_PEERS_H
 
-#include "tools/snapshot/timeline/catalog.h"
+#include "persistence/timeline/catalog.h"
 
 /* Calls `together` for pairs of histories that were in one cluster. Runs that never had a slot take no part. */
 void peers_pair(const struct catalog *c, void (*together)(void *context, size_t history, size_t other), void *context);

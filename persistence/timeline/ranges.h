@@ -1,10 +1,10 @@
 /*
  * ranges.h - the times that can be restored for one owner, and the gaps between them. It asks the same code as a restore does.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_RANGES_H
-#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_RANGES_H
+#ifndef CAIRN_PERSISTENCE_TIMELINE_RANGES_H
+#define CAIRN_PERSISTENCE_TIMELINE_RANGES_H
 
-#include "tools/snapshot/timeline/sources.h"
+#include "persistence/timeline/sources.h"
 
 struct range {
     msec_t from_ms, to_ms; /* both included */

@@ -9,12 +9,12 @@
  * (4) When another region becomes active, the runs of the former one end, and their claims lose against all later ones, whatever their
  *     epochs are (generations.h).
  */
-#include "tools/snapshot/timeline/claims.h"
+#include "persistence/timeline/claims.h"
 
 #include "base/alloc.h"
+#include "base/timestamp.h"
 #include "persistence/restored.h"
-#include "tools/snapshot/common/progress.h"
-#include "tools/snapshot/timeline/generations.h"
+#include "persistence/timeline/generations.h"
 
 #include <stdlib.h>
 
@@ -315,7 +315,7 @@ static void open_slot_settle(struct claims *c, unsigned slot)
 static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failure *failure)
 {
     const struct claim *best = &c->best[slot];
-    char time[PROGRESS_TEXT_MAX];
+    char time[TIMESTAMP_TEXT_MAX];
 
     c->result.owner[slot] = best->history;
     c->result.is_open[slot] = best->history != CATALOG_NONE && best->state == ARCHIVE_SLOT_MIGRATING;
@@ -335,7 +335,7 @@ static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failur
             return err_set(ERR_NOT_FOUND, "no log of the master of slot %u was archived: set archive-repository on all nodes", slot);
         *failure = SOURCES_NOT_YET;
         return err_set(ERR_NOT_FOUND, "the log of the master of slot %u is archived until %s UTC only", slot,
-                       progress_moment(best->until_ms, time));
+                       timestamp_format(best->until_ms, time));
     }
     if (is_ahead_of_log(best, slot))
         return err_set(ERR_NOT_FOUND, "slot %u moved to a master whose archived log ends before it had the keys: use --until latest", slot);

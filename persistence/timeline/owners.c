@@ -10,17 +10,14 @@
  *     backup, as after SYNCSET RESET on an outdated copy.
  * (5) Two regions are one owner, even if both were active for a while. generations.h decides which of them counts.
  */
-#include "tools/snapshot/timeline/owners.h"
+#include "persistence/timeline/owners.h"
 
 #include "base/alloc.h"
 #include "persistence/frame.h"
 #include "persistence/restored.h"
-#include "tools/snapshot/client/master.h"
-#include "tools/snapshot/common/progress.h"
-#include "tools/snapshot/timeline/generations.h"
-#include "tools/snapshot/timeline/peers.h"
+#include "persistence/timeline/generations.h"
+#include "persistence/timeline/peers.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 struct grouping {
@@ -44,17 +41,9 @@ static void join(struct grouping *g, size_t a, size_t b)
     g->group[first] = group_of(g, b);
 }
 
-size_t owners_root(const struct catalog *c, size_t history)
+size_t owners_root_since_reset(const struct catalog *c, size_t history)
 {
-    while (c->histories[history].parent != CATALOG_NONE && !restored_is_marked(c->histories[history].replid))
-        history = c->histories[history].parent;
-    return history;
-}
-
-/* Like owners_root, but it does not go back beyond a CLUSTER RESET. */
-static size_t root_since_reset(const struct catalog *c, size_t history)
-{
-    size_t root = owners_root(c, history);
+    size_t root = catalog_root(c, history);
 
     while (history != root && !restored_is_marked_reset(c->histories[history].replid))
         history = c->histories[history].parent;
@@ -202,13 +191,13 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
 {
     const struct catalog *c = g->c;
-    size_t own = order[at], root = root_since_reset(c, own), nearest = CATALOG_NONE, last = CATALOG_NONE;
+    size_t own = order[at], root = owners_root_since_reset(c, own), nearest = CATALOG_NONE, last = CATALOG_NONE;
     lsn_t most = 0, end;
 
     for (size_t i = 0; i < at; i++) {
         lsn_t common;
 
-        if (root_since_reset(c, order[i]) != root)
+        if (owners_root_since_reset(c, order[i]) != root)
             continue;
         common = branch_of(c, order[i], own);
         if (nearest == CATALOG_NONE || common > most || (common == most && catalog_descends(c, own, order[i], &end))) {
@@ -217,7 +206,7 @@ static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
         }
     }
     for (size_t i = 0; i < at && nearest != CATALOG_NONE; i++)
-        if (root_since_reset(c, order[i]) == root && group_of(g, order[i]) == group_of(g, nearest))
+        if (owners_root_since_reset(c, order[i]) == root && group_of(g, order[i]) == group_of(g, nearest))
             last = order[i];
     return last;
 }
@@ -283,7 +272,7 @@ static void owner_add(struct grouping *g, size_t first)
 {
     struct catalog *c = g->c;
     struct catalog_owner *o = &c->owners[c->owner_count];
-    size_t root = g->beside[first] != CATALOG_NONE ? first : root_since_reset(c, first);
+    size_t root = g->beside[first] != CATALOG_NONE ? first : owners_root_since_reset(c, first);
 
     *o = (struct catalog_owner){.from = CATALOG_NONE, .started_ms = c->histories[first].started_ms};
     memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);
@@ -363,67 +352,6 @@ enum err owners_assign(struct catalog *c)
     return g.failure;
 }
 
-/* ---- Names ---- */
-
-const char *owners_describe(const struct catalog *c, size_t owner, char out[OWNERS_TEXT_MAX])
-{
-    static const char *const origins[] = {"", ", restored from ", ", split off from "};
-    const struct catalog_owner *o = &c->owners[owner];
-    const char *from = o->from != CATALOG_NONE ? c->owners[o->from].id : "an earlier one";
-    const char *kind = o->group_id != NULL ? "group" : "server";
-
-    snprintf(out, OWNERS_TEXT_MAX, "%s %s%s%s%s", o->cluster ? "cluster" : kind, o->newest != NULL ? "at " : "without a backup",
-             o->newest != NULL ? o->newest->manifest.nodes[0].address : "", origins[o->origin], o->origin != CATALOG_ORIGINAL ? from : "");
-    return out;
-}
-
-void owners_print_choices(const struct catalog *c)
-{
-    for (size_t i = 0; i < c->owner_count; i++) {
-        char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
-
-        if (c->owners[i].newest != NULL || c->owners[i].origin != CATALOG_ORIGINAL)
-            fprintf(stderr, "  --owner %s   %s, last seen %s UTC\n", c->owners[i].id, owners_describe(c, i, text),
-                    progress_time(c->owners[i].seen_ms, time));
-    }
-}
-
-static bool has_name(const struct catalog *c, size_t owner, const char *name)
-{
-    size_t size = strlen(name);
-
-    for (size_t i = 0; i < c->history_count && size >= CATALOG_OWNER_ID_BYTES; i++)
-        if (c->histories[i].owner == owner &&
-            (strncmp(c->histories[i].replid, name, size) == 0 || strncmp(c->histories[root_since_reset(c, i)].replid, name, size) == 0))
-            return true;
-    if (size >= CATALOG_OWNER_ID_BYTES && c->owners[owner].group_id != NULL && strncmp(c->owners[owner].group_id, name, size) == 0)
-        return true;
-    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
-        for (size_t i = 0; b->owner == owner && i < b->manifest.count; i++)
-            if (strcmp(b->manifest.nodes[i].address, name) == 0 || (size > 0 && strcmp(b->settings.group_name, name) == 0))
-                return true;
-    return false;
-}
-
-enum err owners_find(const struct catalog *c, const char *name, size_t *out)
-{
-    size_t found = 0;
-
-    for (*out = 0; *out < c->owner_count; ++*out)
-        if (strcmp(c->owners[*out].id, name) == 0)
-            return OK;
-    for (size_t i = 0; i < c->owner_count; i++)
-        if (has_name(c, i, name)) {
-            *out = i;
-            found++;
-        }
-    if (found == 1)
-        return OK;
-    owners_print_choices(c);
-    return err_set(ERR_NOT_FOUND, "--owner %.100s names %s: use one of the ids above", name,
-                   found == 0 ? "no server or cluster of this repository" : "more than one server or cluster");
-}
-
 size_t owners_of_history(const struct catalog *c, const struct history *h)
 {
     for (uint32_t i = 0; i <= h->ancestors_count; i++) {
@@ -436,48 +364,4 @@ size_t owners_of_history(const struct catalog *c, const struct history *h)
             break;
     }
     return CATALOG_NONE;
-}
-
-/* Takes the replication id at `text`. False: the search is over, because the id is known or begins with a restore or a reset. */
-static bool is_unknown(const struct catalog *c, const char *text, size_t *owner)
-{
-    char replid[HISTORY_ID_BYTES + 1];
-    size_t history;
-
-    snprintf(replid, sizeof replid, "%s", text);
-    if (!history_id_valid(replid))
-        return false;
-    history = catalog_history_find(c, replid);
-    *owner = history != CATALOG_NONE ? c->histories[history].owner : CATALOG_NONE;
-    return *owner == CATALOG_NONE && !restored_is_marked(replid) && !restored_is_marked_reset(replid);
-}
-
-enum err owners_of_link(const struct catalog *c, struct link *l, size_t *out)
-{
-    const char *at;
-    struct answer r;
-
-    TRY(link_ask(l, &r, "INFO", "replication"));
-    *out = CATALOG_NONE;
-    at = strstr(answer_text(&r), "master_replid:");
-    if (at != NULL && is_unknown(c, strchr(at, ':') + 1, out)) { /* "master_ancestors:ID=END,ID=END", the newest first */
-        at = strstr(answer_text(&r), "master_ancestors:");
-        if (at == NULL) /* there is at most one */
-            at = strstr(answer_text(&r), "master_replid2:");
-        for (at = at != NULL ? strchr(at, ':') : NULL; at != NULL && *at != '\r' && is_unknown(c, at + 1, out);)
-            at = strpbrk(at + 1, ",\r");
-    }
-    answer_free(&r);
-    return OK;
-}
-
-enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out)
-{
-    struct link *l;
-    enum err e;
-
-    TRY(master_connect(node, &l));
-    e = owners_of_link(c, l, out);
-    link_close(l);
-    return e;
 }

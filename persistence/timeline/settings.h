@@ -10,8 +10,8 @@
  *   generation <number>        these two only in an active region
  *   generation-since <unix ms>
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_SETTINGS_H
-#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_SETTINGS_H
+#ifndef CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
+#define CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
 
 #include "base/slice.h"
 #include "persistence/archive_notes.h"

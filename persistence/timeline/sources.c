@@ -4,14 +4,13 @@
  * In a cluster the slots' owners decide (claims.c). A single server, a single node of a cluster, and a cluster whose archive has no notes
  * follow each node of the backup through its failovers instead.
  */
-#include "tools/snapshot/timeline/sources.h"
+#include "persistence/timeline/sources.h"
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "tools/snapshot/timeline/claims.h"
-#include "tools/snapshot/timeline/generations.h"
-#include "tools/snapshot/timeline/recent.h"
-#include "tools/snapshot/timeline/way.h"
+#include "persistence/timeline/claims.h"
+#include "persistence/timeline/generations.h"
+#include "persistence/timeline/way.h"
 
 #include <stdlib.h>
 
@@ -41,20 +40,31 @@ void sources_free(struct sources *s)
     *s = (struct sources){.count = 0};
 }
 
-enum err sources_read_settings(struct sources *s, const struct repository *r)
+bool sources_backup_is_before(const struct manifest *m, const struct until *u, size_t node)
 {
-    struct settings of_added = {.known = false};
+    return !u->wanted || (m->time_ms <= u->time_ms && (node >= m->count || m->nodes[node].position <= u->position));
+}
 
-    for (size_t i = 0; i < s->count; i++) {
-        if (s->all[i].node != NULL)
-            TRY(repository_read_settings(r, s->all[i].node, &s->all[i].settings));
-        if (s->all[i].settings.synchronous)
-            of_added = s->all[i].settings;
+const struct catalog_backup *sources_backup_before(const struct catalog *c, size_t owner, const struct until *u, size_t node)
+{
+    const struct catalog_backup *partial = NULL, *inherited = NULL;
+
+    for (size_t i = c->backup_count; i-- > 0;) {
+        const struct catalog_backup *b = &c->backups[i];
+
+        if (b->damage != NULL || b->superseded || !sources_backup_is_before(&b->manifest, u, node))
+            continue;
+        if (u->wanted && generations_left_behind(c, b, u->time_ms))
+            continue;
+        if (b->owner == owner && !b->partial)
+            return b;
+        if (b->owner == owner && partial == NULL)
+            partial = b;
+        if (b->owner != owner && inherited == NULL && u->wanted && u->time_ms >= c->owners[owner].started_ms &&
+            catalog_is_continued_by(c, b, owner))
+            inherited = b;
     }
-    for (size_t i = 0; i < s->count; i++)
-        if (s->all[i].node == NULL)
-            s->all[i].settings = of_added;
-    return OK;
+    return partial != NULL ? partial : inherited;
 }
 
 struct source_finder *source_finder_new(const struct catalog *c, size_t owner)
@@ -86,13 +96,13 @@ static size_t history_with_entry(const struct source_finder *f, size_t history, 
     size_t found = history;
     lsn_t end;
 
-    if (recent_leads_through(c, history, u->entry))
+    if (until_leads_through(c, history, u->entry))
         return history;
     for (size_t i = 0; i < c->history_count; i++) {
         const struct catalog_history *h = &c->histories[i];
 
         if (h->owner == f->owner && h->last_run != NULL && h->started_ms > u->time_ms && catalog_descends(c, i, history, &end) &&
-            recent_leads_through(c, i, u->entry) && (found == history || h->started_ms < c->histories[found].started_ms))
+            until_leads_through(c, i, u->entry) && (found == history || h->started_ms < c->histories[found].started_ms))
             found = i;
     }
     return found;
@@ -107,7 +117,7 @@ static enum err source_aim(struct source_finder *f, struct source *s, size_t his
     s->history = u->before_entry ? history_with_entry(f, history, u) : history;
     s->until = *u;
     /* The log that has the entry ends by position alone: the clock of an earlier master may have been ahead. */
-    if (u->before_entry && recent_leads_through(f->catalog, s->history, u->entry)) {
+    if (u->before_entry && until_leads_through(f->catalog, s->history, u->entry)) {
         s->until.time_ms = INT64_MAX;
         s->until.position = u->entry.position;
     }

@@ -4,10 +4,10 @@
  * A region that was cut off may go on writing, electing masters, archiving and taking backups after a promotion. Neither its times nor its
  * epochs can be compared with those of the promoted region, so only the generation decides.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_GENERATIONS_H
-#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_GENERATIONS_H
+#ifndef CAIRN_PERSISTENCE_TIMELINE_GENERATIONS_H
+#define CAIRN_PERSISTENCE_TIMELINE_GENERATIONS_H
 
-#include "tools/snapshot/timeline/catalog.h"
+#include "persistence/timeline/catalog.h"
 
 /* Notes what a run or a backup says about the generation of its history. */
 void generations_note(struct catalog_history *h, struct archive_generation generation);

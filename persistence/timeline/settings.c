@@ -1,7 +1,7 @@
 /*
  * settings.c - see settings.h. The server writes the text in server/snapshot/snapshot_files.c.
  */
-#include "tools/snapshot/repository/settings.h"
+#include "persistence/timeline/settings.h"
 
 #include "base/num.h"
 

@@ -1,7 +1,7 @@
 /*
  * manifest.c - the text, written and read. The sum is checked first; what it covers is checked nevertheless.
  */
-#include "tools/snapshot/repository/manifest.h"
+#include "persistence/timeline/manifest.h"
 
 #include "base/alloc.h"
 #include "base/hash.h"

@@ -6,11 +6,11 @@
  *
  * Damage does not stop the reading: it is recorded, and each command decides whether it can go on without the damaged part.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_CATALOG_H
-#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_CATALOG_H
+#ifndef CAIRN_PERSISTENCE_TIMELINE_CATALOG_H
+#define CAIRN_PERSISTENCE_TIMELINE_CATALOG_H
 
 #include "persistence/archive_notes.h"
-#include "tools/snapshot/repository/repository.h"
+#include "persistence/timeline/stored.h"
 
 #define CATALOG_NONE SIZE_MAX
 
@@ -65,7 +65,7 @@ struct catalog_owner {
 };
 
 struct catalog {
-    const struct repository *repository;
+    struct stored stored;
     struct vfs *vfs;
     char log_dir[VFS_PATH_MAX];
     struct catalog_backup *backups; /* the oldest first */
@@ -78,7 +78,7 @@ struct catalog {
 };
 
 /* The repository outlives the catalog. Fails only if the backups cannot be listed. */
-enum err catalog_read(const struct repository *r, struct catalog **out) WARN_UNUSED;
+enum err catalog_read(struct stored r, struct catalog **out) WARN_UNUSED;
 void catalog_free(struct catalog *c); /* accepts NULL */
 
 /* ERR_CORRUPT, with the first damage as its text, unless everything could be read. */
@@ -87,6 +87,10 @@ enum err catalog_check_whole(const struct catalog *c) WARN_UNUSED;
 bool catalog_archives(const struct catalog *c, size_t owner); /* whether it has any archived log */
 
 size_t catalog_history_find(const struct catalog *c, const char *replid); /* CATALOG_NONE: unknown */
+size_t catalog_history_add(struct catalog *c, const char *replid);        /* finds it, or adds it without a parent */
+
+/* The oldest known history of the same server before this one. It identifies a shard through its failovers. */
+size_t catalog_root(const struct catalog *c, size_t history);
 
 /* Whether `ancestor` is the history itself or one before it. *end: how far its log is that of `history`; UINT64_MAX for the same one. */
 bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end);
@@ -96,6 +100,9 @@ bool catalog_continues(const struct catalog *c, size_t history, const struct cat
 
 /* The first node of a backup that the log of `history` continues; NULL: none, or the backup is damaged. */
 const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b);
+
+/* Whether some history of the owner continues a node of the backup. */
+bool catalog_is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner);
 
 /* Finds the beginning of the first segment of a run that may have a frame of that time or later. */
 enum err catalog_position_at(const struct catalog *c, const struct catalog_run *r, msec_t time_ms, lsn_t *out) WARN_UNUSED;

@@ -15,8 +15,8 @@
  *
  * (Without the spaces at the beginning.) It is outside bytes: a path leads nowhere but into log/ and store/.
  */
-#ifndef CAIRN_TOOLS_SNAPSHOT_REPOSITORY_MANIFEST_H
-#define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_MANIFEST_H
+#ifndef CAIRN_PERSISTENCE_TIMELINE_MANIFEST_H
+#define CAIRN_PERSISTENCE_TIMELINE_MANIFEST_H
 
 #include "base/buf.h"
 #include "base/err.h"

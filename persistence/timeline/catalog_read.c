@@ -1,14 +1,13 @@
 /*
- * catalog.c - reads the manifests, the runs and the history files, and joins the histories into one tree.
+ * catalog_read.c - reads the manifests, the runs and the history files, and joins the histories into one tree.
  */
-#include "tools/snapshot/timeline/catalog.h"
+#include "persistence/timeline/catalog.h"
 
 #include "base/alloc.h"
-#include "base/check.h"
 #include "persistence/segment_dir.h"
+#include "persistence/timeline/generations.h"
+#include "persistence/timeline/owners.h"
 #include "persistence/wal_reader.h"
-#include "tools/snapshot/timeline/generations.h"
-#include "tools/snapshot/timeline/owners.h"
 
 #include <inttypes.h>
 #include <search.h>
@@ -16,75 +15,16 @@
 
 /* ---- The tree of histories ---- */
 
-struct index_entry {
-    char replid[HISTORY_ID_BYTES + 1]; /* first: an entry is compared as a string */
-    size_t history;
-};
-
-static int by_replid(const void *a, const void *b)
-{
-    return strcmp(a, b);
-}
-
-size_t catalog_history_find(const struct catalog *c, const char *replid)
-{
-    struct index_entry **found = tfind(replid, &c->history_index, by_replid);
-
-    return found != NULL ? (*found)->history : CATALOG_NONE;
-}
-
-static size_t history_add(struct catalog *c, const char *replid)
-{
-    size_t i = catalog_history_find(c, replid);
-    struct index_entry *entry;
-
-    if (i != CATALOG_NONE)
-        return i;
-    i = c->history_count++;
-    ALLOC_GROW_BY_COUNT(c->histories, i);
-    entry = xmalloc(sizeof *entry);
-    c->histories[i] = (struct catalog_history){.parent = CATALOG_NONE, .owner = CATALOG_NONE};
-    memcpy(c->histories[i].replid, replid, sizeof entry->replid);
-    memcpy(entry->replid, replid, sizeof entry->replid);
-    entry->history = i;
-    check(tsearch(entry, &c->history_index, by_replid) != NULL);
-    return i;
-}
-
-bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end)
-{
-    *end = UINT64_MAX;
-    for (; history != ancestor && history != CATALOG_NONE; history = c->histories[history].parent)
-        if (c->histories[history].fork < *end)
-            *end = c->histories[history].fork;
-    return history != CATALOG_NONE;
-}
-
-bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node)
-{
-    lsn_t end;
-
-    return catalog_descends(c, history, b->histories[node], &end) && b->manifest.nodes[node].position <= end;
-}
-
-const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b)
-{
-    for (size_t node = 0; b->damage == NULL && node < b->manifest.count; node++)
-        if (catalog_continues(c, history, b, node))
-            return &b->manifest.nodes[node];
-    return NULL;
-}
-
 /*
  * A replica notes a new history at the position where it heard of it, which may be before the real fork, and it may skip a history. So the
  * latest position wins, and of equal ones the word of the history's own master.
  */
 static size_t histories_add(struct catalog *c, const struct history *h, bool of_master)
 {
-    size_t own = history_add(c, h->replid), child = own;
+    size_t own = catalog_history_add(c, h->replid), child = own;
 
     for (uint32_t i = 0; i < h->ancestors_count; i++) {
-        size_t parent = history_add(c, h->ancestors[i].replid);
+        size_t parent = catalog_history_add(c, h->ancestors[i].replid);
         struct catalog_history *known = &c->histories[child];
         lsn_t fork = h->ancestors[i].end, end;
 
@@ -108,10 +48,10 @@ static void history_seen(struct catalog_history *h, msec_t first_ms, msec_t last
 
 /* ---- Backups ---- */
 
-static enum err history_of_node(const struct repository *r, const struct manifest_node *n, struct history *out)
+static enum err history_of_node(struct stored r, const struct manifest_node *n, struct history *out)
 {
     struct buf text = {0};
-    enum err e = repository_read_small(r, n, "log/" HISTORY_FILE, &text);
+    enum err e = stored_read_small(r, n, "log/" HISTORY_FILE, &text);
 
     if (e == OK)
         e = history_parse(buf_slice(&text), out);
@@ -133,14 +73,14 @@ static enum err backup_read(struct catalog *c, struct catalog_backup *b)
 {
     const struct manifest *m = &b->manifest;
 
-    TRY(repository_load(c->repository, b->name, &b->manifest));
-    TRY(repository_read_settings(c->repository, &m->nodes[0], &b->settings));
+    TRY(stored_load(c->stored, b->name, &b->manifest));
+    TRY(stored_read_settings(c->stored, &m->nodes[0], &b->settings));
     b->partial = is_partial(m);
     b->histories = xcalloc(m->count, sizeof *b->histories);
     for (size_t i = 0; i < m->count; i++) {
         struct history h = {.ancestors_count = 0};
 
-        TRY(history_of_node(c->repository, &m->nodes[i], &h));
+        TRY(history_of_node(c->stored, &m->nodes[i], &h));
         b->histories[i] = histories_add(c, &h, false);
     }
     for (size_t i = 0; i < m->count; i++) {
@@ -163,9 +103,9 @@ static char *error_copy(void)
 
 static enum err backups_read(struct catalog *c)
 {
-    struct repository_names names;
+    struct stored_names names;
 
-    TRY(repository_names(c->repository, &names));
+    TRY(stored_names(c->stored, &names));
     c->backups = xcalloc(names.count + 1, sizeof *c->backups);
     for (; c->backup_count < names.count; c->backup_count++) {
         struct catalog_backup *b = &c->backups[c->backup_count];
@@ -175,7 +115,7 @@ static enum err backups_read(struct catalog *c)
         if (backup_read(c, b) != OK)
             b->damage = error_copy();
     }
-    repository_names_free(&names);
+    stored_names_free(&names);
     return OK;
 }
 
@@ -279,14 +219,6 @@ static void replaced_runs_shorten(struct catalog *c)
     }
 }
 
-bool catalog_archives(const struct catalog *c, size_t owner)
-{
-    for (size_t i = 0; i < c->run_count; i++)
-        if (c->histories[c->runs[i].history].owner == owner)
-            return true;
-    return false;
-}
-
 /* By bisection, because every look at a segment in a bucket is a download. */
 enum err catalog_position_at(const struct catalog *c, const struct catalog_run *r, msec_t time_ms, lsn_t *out)
 {
@@ -348,14 +280,14 @@ enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, ls
 
 /* ---- Life ---- */
 
-enum err catalog_read(const struct repository *r, struct catalog **out)
+enum err catalog_read(struct stored r, struct catalog **out)
 {
     struct catalog *c = xcalloc(1, sizeof *c);
     enum err e;
 
-    c->repository = r;
-    c->vfs = repository_vfs(r);
-    vfs_path(c->log_dir, repository_path(r), ARCHIVE_FOLDER);
+    c->stored = r;
+    c->vfs = r.vfs;
+    vfs_path(c->log_dir, r.path, ARCHIVE_FOLDER);
     e = backups_read(c);
     if (e != OK) {
         catalog_free(c);
@@ -367,14 +299,6 @@ enum err catalog_read(const struct repository *r, struct catalog **out)
     replaced_runs_shorten(c);
     *out = c;
     return OK;
-}
-
-enum err catalog_check_whole(const struct catalog *c)
-{
-    for (size_t i = 0; i < c->backup_count; i++)
-        if (c->backups[i].damage != NULL)
-            return err_set(ERR_CORRUPT, "backup %s is damaged: %s", c->backups[i].name, c->backups[i].damage);
-    return c->log_damage == NULL ? OK : err_set(ERR_CORRUPT, "the archived log is damaged: %s", c->log_damage);
 }
 
 void catalog_free(struct catalog *c)

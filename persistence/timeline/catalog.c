@@ -1,0 +1,100 @@
+/*
+ * catalog.c - answers questions about the tree of histories. catalog_read.c fills the catalog.
+ */
+#include "persistence/timeline/catalog.h"
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "persistence/restored.h"
+
+#include <search.h>
+
+struct index_entry {
+    char replid[HISTORY_ID_BYTES + 1]; /* first: an entry is compared as a string */
+    size_t history;
+};
+
+static int by_replid(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+size_t catalog_history_find(const struct catalog *c, const char *replid)
+{
+    struct index_entry **found = tfind(replid, &c->history_index, by_replid);
+
+    return found != NULL ? (*found)->history : CATALOG_NONE;
+}
+
+size_t catalog_history_add(struct catalog *c, const char *replid)
+{
+    size_t i = catalog_history_find(c, replid);
+    struct index_entry *entry;
+
+    if (i != CATALOG_NONE)
+        return i;
+    i = c->history_count++;
+    ALLOC_GROW_BY_COUNT(c->histories, i);
+    entry = xmalloc(sizeof *entry);
+    c->histories[i] = (struct catalog_history){.parent = CATALOG_NONE, .owner = CATALOG_NONE};
+    memcpy(c->histories[i].replid, replid, sizeof entry->replid);
+    memcpy(entry->replid, replid, sizeof entry->replid);
+    entry->history = i;
+    check(tsearch(entry, &c->history_index, by_replid) != NULL);
+    return i;
+}
+
+bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end)
+{
+    *end = UINT64_MAX;
+    for (; history != ancestor && history != CATALOG_NONE; history = c->histories[history].parent)
+        if (c->histories[history].fork < *end)
+            *end = c->histories[history].fork;
+    return history != CATALOG_NONE;
+}
+
+bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node)
+{
+    lsn_t end;
+
+    return catalog_descends(c, history, b->histories[node], &end) && b->manifest.nodes[node].position <= end;
+}
+
+const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b)
+{
+    for (size_t node = 0; b->damage == NULL && node < b->manifest.count; node++)
+        if (catalog_continues(c, history, b, node))
+            return &b->manifest.nodes[node];
+    return NULL;
+}
+
+bool catalog_archives(const struct catalog *c, size_t owner)
+{
+    for (size_t i = 0; i < c->run_count; i++)
+        if (c->histories[c->runs[i].history].owner == owner)
+            return true;
+    return false;
+}
+
+enum err catalog_check_whole(const struct catalog *c)
+{
+    for (size_t i = 0; i < c->backup_count; i++)
+        if (c->backups[i].damage != NULL)
+            return err_set(ERR_CORRUPT, "backup %s is damaged: %s", c->backups[i].name, c->backups[i].damage);
+    return c->log_damage == NULL ? OK : err_set(ERR_CORRUPT, "the archived log is damaged: %s", c->log_damage);
+}
+
+size_t catalog_root(const struct catalog *c, size_t history)
+{
+    while (c->histories[history].parent != CATALOG_NONE && !restored_is_marked(c->histories[history].replid))
+        history = c->histories[history].parent;
+    return history;
+}
+
+bool catalog_is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner)
+{
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner == owner && catalog_base_in(c, i, b) != NULL)
+            return true;
+    return false;
+}
