@@ -15,6 +15,7 @@ enum { MARK_DIGITS = 10, RANDOM_DIGITS = HISTORY_ID_BYTES - MARK_DIGITS };
 #define RESET UINT64_MAX
 #define LOSS UINT64_C(0x5555555555555555)
 #define LOSS_ACCEPTED UINT64_C(0xAAAAAAAAAAAAAAAA)
+#define UNSURE UINT64_C(0x3333333333333333)
 
 static void mark(char replid[HISTORY_ID_BYTES + 1], uint64_t mask)
 {
@@ -62,6 +63,16 @@ void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1])
 void restored_mark_loss_accepted(char replid[HISTORY_ID_BYTES + 1])
 {
     mark(replid, LOSS_ACCEPTED);
+}
+
+void restored_mark_unsure(char replid[HISTORY_ID_BYTES + 1])
+{
+    mark(replid, UNSURE);
+}
+
+bool restored_may_lack_writes(const char replid[HISTORY_ID_BYTES + 1])
+{
+    return is_marked(replid, UNSURE) || is_marked(replid, LOSS) || is_marked(replid, LOSS_ACCEPTED) || is_marked(replid, RESTORE);
 }
 
 enum restored_loss restored_last_loss(const struct history *h)

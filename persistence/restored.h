@@ -8,6 +8,9 @@
  *
  * A cluster node that starts without data that it had begins a history with a third mark, and one with a fourth if an operator accepts
  * that loss. A replica that still has the data learns of the loss from these marks, even after restarts and failovers.
+ *
+ * A fifth mark says that a history may lack the last writes that its predecessor acknowledged, as after the promotion of an asynchronous
+ * replica that was cut off. A restore then does not take its log for the predecessor's last moments (timeline/takeover.h).
  */
 #ifndef CAIRN_PERSISTENCE_RESTORED_H
 #define CAIRN_PERSISTENCE_RESTORED_H
@@ -25,6 +28,10 @@ bool restored_is_marked_reset(const char replid[HISTORY_ID_BYTES + 1]);
 
 void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1]);
 void restored_mark_loss_accepted(char replid[HISTORY_ID_BYTES + 1]);
+
+void restored_mark_unsure(char replid[HISTORY_ID_BYTES + 1]);
+/* Also true for the marks of lost data. */
+bool restored_may_lack_writes(const char replid[HISTORY_ID_BYTES + 1]);
 
 /* By the newest mark among the ids of a history. A restore counts as accepting a loss. */
 enum restored_loss { RESTORED_NO_LOSS, RESTORED_LOSS, RESTORED_LOSS_ACCEPTED };

@@ -168,6 +168,15 @@ static void tick(void *context, msec_t now_ms)
     repl_verify_tick(r, now_ms);
 }
 
+static bool syncs_every_write(struct repl *r)
+{
+    struct buf text = {0};
+    bool always = strcmp(config_string(node_config(r->node), "appendfsync", &text), "always") == 0;
+
+    buf_free(&text);
+    return always;
+}
+
 /*
  * A log that followed another node goes on with that one's history only as its replica. A primary whose log may have lost
  * its end must not go on with a history of which replicas may know more.
@@ -196,7 +205,7 @@ static enum err history_open(struct repl *r, bool lossless)
         return repl_role_lead(r);
     }
     if (!lossless && wal_tail(r->wal) > 0)
-        e = wal_history_fork(r->wal, repl_random());
+        e = repl_role_begin_history(r, syncs_every_write(r));
     return e;
 }
 

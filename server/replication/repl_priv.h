@@ -25,6 +25,8 @@ struct repl_failover {
 /* Under role.lock: the parts of a change of role without the link. */
 enum err repl_role_follow(struct repl *r) WARN_UNUSED;
 enum err repl_role_lead(struct repl *r) WARN_UNUSED;
+/* Forks the history. Its id tells restores whether the log has every write that was acknowledged so far. */
+enum err repl_role_begin_history(struct repl *r, bool has_all_writes) WARN_UNUSED;
 void repl_failover_tick(struct repl *r, msec_t now_ms);
 const char *repl_failover_name(const struct repl *r);
 

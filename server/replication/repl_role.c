@@ -17,7 +17,9 @@
 #include "base/log.h"
 #include "base/num.h"
 #include "base/progress.h"
+#include "base/rng.h"
 #include "engine/set/set.h"
+#include "persistence/restored.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
@@ -53,10 +55,23 @@ enum err repl_role_follow(struct repl *r)
     return OK;
 }
 
+enum err repl_role_begin_history(struct repl *r, bool has_all_writes)
+{
+    char replid[HISTORY_ID_BYTES + 1] = "";
+    struct rng rng;
+
+    if (has_all_writes)
+        return wal_history_fork(r->wal, repl_random());
+    rng_seed(&rng, repl_random());
+    rng_hex(&rng, replid, HISTORY_ID_BYTES);
+    restored_mark_unsure(replid);
+    return wal_history_adopt(r->wal, replid);
+}
+
 /* Under role.lock; the link does nothing any more. */
 enum err repl_role_lead(struct repl *r)
 {
-    TRY(wal_history_fork(r->wal, repl_random()));
+    TRY(repl_role_begin_history(r, repl_link_followed_to_end(r) || repl_sync_is_on(r)));
     TRY(repl_copy_lead(r));
     repl_sync_set_role(r, false);
     wal_follow(r->wal, false);

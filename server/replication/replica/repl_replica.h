@@ -27,6 +27,9 @@ const char *repl_why_not_ready(struct repl *r);
 /* The master has answered the probe of that report. */
 void repl_probe_answered(struct repl *r, uint64_t probe);
 
+/* The master has paused its writes at this offset, so that this node can take over. */
+void repl_link_expect_handover(struct repl *r, lsn_t offset);
+
 /* Ends the link, and opens none to any master until repl_link_thaw. The data does not change in between. */
 void repl_link_freeze(struct repl *r);
 void repl_link_thaw(struct repl *r);
@@ -51,6 +54,11 @@ void repl_link_stop(struct repl *r); /* r->stopping is set */
 void repl_link_halt(struct repl *r);
 /* Halts the link, and then connects to this master unless the host is empty. failover: the next PSYNC makes that server the master. */
 void repl_link_aim(struct repl *r, const char *host, int port, bool failover);
+/*
+ * At a promotion, after the link has halted: whether this node has followed its master to the end. That holds if the master has handed
+ * over, if its process has ended, or if it was streaming until now. The answer is then reset.
+ */
+bool repl_link_followed_to_end(struct repl *r);
 /* This node has become a master, so the link thread can delete an unfinished full sync. */
 void repl_link_wake(struct repl *r);
 
