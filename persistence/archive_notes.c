@@ -12,7 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FORMAT = 3, FORMAT_WITHOUT_REGIONS = 2, FORMAT_WITHOUT_GROUP = 1, SUM_LINE_BYTES = 21, TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
+enum { FORMAT = 4, FORMAT_UNCONFIRMED = 3, FORMAT_WITHOUT_REGIONS = 2, FORMAT_WITHOUT_GROUP = 1 };
+enum { SUM_LINE_BYTES = 21, TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
 
 static const char *const state_names[ARCHIVE_SLOT_STATES] = {"none", "owned", "migrating", "importing"};
 
@@ -48,18 +49,15 @@ void archive_changes_diff(struct archive_changes *c, const uint8_t from[SLOTS], 
     }
 }
 
-void archive_change_apply(const struct archive_change *change, uint8_t states[SLOTS])
-{
-    memset(states + change->first, change->state, (size_t)change->last - change->first + 1);
-}
-
 /* ---- Writing ---- */
 
 /* The oldest format that has the lines, so that earlier versions read what they can. */
 static int format_of(const struct archive_notes *n)
 {
-    if (n->generation.number != 0)
+    if (n->generation.confirmed_ms != 0)
         return FORMAT;
+    if (n->generation.number != 0)
+        return FORMAT_UNCONFIRMED;
     return n->group[0] != '\0' ? FORMAT_WITHOUT_REGIONS : FORMAT_WITHOUT_GROUP;
 }
 
@@ -73,6 +71,8 @@ void archive_notes_format(const struct archive_notes *n, struct buf *out)
         buf_append_format(out, "interval %" PRIu32 "\n", n->interval_s);
     if (n->generation.number != 0)
         buf_append_format(out, "generation %" PRIu64 " %lld\n", n->generation.number, (long long)n->generation.since_ms);
+    if (n->generation.confirmed_ms != 0)
+        buf_append_format(out, "confirmed %lld\n", (long long)n->generation.confirmed_ms);
     if (n->group[0] != '\0')
         buf_append_format(out, "group %s\n", n->group);
     if (n->node[0] != '\0')
@@ -153,6 +153,8 @@ static bool line_parse(const struct slice *words, size_t count, struct archive_n
         return false;
     if (slice_is(words[0], "started"))
         return time_parse(words[1], &n->started_ms);
+    if (slice_is(words[0], "confirmed"))
+        return time_parse(words[1], &n->generation.confirmed_ms);
     if (slice_is(words[0], "interval") && num_parse_u64(words[1], &seconds) && seconds <= UINT32_MAX) {
         n->interval_s = (uint32_t)seconds;
         return true;

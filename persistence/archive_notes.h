@@ -3,11 +3,12 @@
  *
  * The file `notes` in the run's folder is replaced as a whole, before the run's text says that the archive has reached a later time:
  *
- *   cairn-notes 1                 2 if it has a `group` line, 3 if it has a `generation` line
+ *   cairn-notes 1                 2 if it has a `group` line, 3 if it has a `generation` line, 4 if it has a `confirmed` line
  *   started <unix ms>             the server was the master of this history from this time on, at the latest
  *   stepped-down yes|no           it has become a replica since
  *   interval <seconds>            how often it archives
  *   generation <n> <unix ms>      with regions: struct archive_generation
+ *   confirmed <unix ms>           its standby region was removed at this time
  *   group <40 hex>                in a replica group: its id. Such notes have none of the next three lines
  *   node <40 hex>                 in a cluster: its node id
  *   peer <40 hex>                 for each other node that it knew while it had slots
@@ -45,6 +46,8 @@ struct archive_changes {
 struct archive_generation {
     uint64_t number; /* 0: there were no regions */
     msec_t since_ms; /* it had begun by this time */
+    /* At this time the region had no standby node that might have been promoted, so earlier promotions are void. 0: not known. */
+    msec_t confirmed_ms;
 };
 
 /* Zeroed is empty. */
@@ -64,7 +67,11 @@ void archive_notes_free(struct archive_notes *n); /* leaves it empty */
 void archive_changes_add(struct archive_changes *c, const struct archive_change *change);
 /* Adds the changes that turn the states `from` into `to`, with the times and the epoch of `when`. */
 void archive_changes_diff(struct archive_changes *c, const uint8_t from[SLOTS], const uint8_t to[SLOTS], const struct archive_change *when);
-void archive_change_apply(const struct archive_change *change, uint8_t states[SLOTS]);
+
+static inline void archive_change_apply(const struct archive_change *change, uint8_t states[SLOTS])
+{
+    memset(states + change->first, change->state, (size_t)change->last - change->first + 1);
+}
 
 /* The text, and back. ERR_CORRUPT: altered or cut. ERR_INVALID: of a later version. */
 void archive_notes_format(const struct archive_notes *n, struct buf *out);

@@ -9,6 +9,9 @@
 
 #include <search.h>
 
+/* A run whose first slots came later than this after its start did not get them by its promotion. */
+enum { PROMOTION_MS_MAX = 10000 };
+
 struct index_entry {
     char replid[HISTORY_ID_BYTES + 1]; /* first: an entry is compared as a string */
     size_t history;
@@ -97,4 +100,24 @@ bool catalog_is_continued_by(const struct catalog *c, const struct catalog_backu
         if (c->histories[i].owner == owner && catalog_base_in(c, i, b) != NULL)
             return true;
     return false;
+}
+
+msec_t catalog_interval_ms(const struct catalog *c, size_t owner)
+{
+    uint32_t most_s = 0;
+
+    for (size_t i = 0; i < c->run_count; i++)
+        if (c->histories[c->runs[i].history].owner == owner && c->runs[i].notes.interval_s > most_s)
+            most_s = c->runs[i].notes.interval_s;
+    return most_s * INT64_C(1000);
+}
+
+bool catalog_began_with_slots(const struct catalog_run *r)
+{
+    return r->notes.changes.count > 0 && r->notes.changes.all[0].time_ms <= r->notes.started_ms + PROMOTION_MS_MAX;
+}
+
+msec_t catalog_began_ms(const struct catalog_history *h)
+{
+    return h->first_frame_ms != 0 && (h->started_ms == 0 || h->first_frame_ms < h->started_ms) ? h->first_frame_ms : h->started_ms;
 }

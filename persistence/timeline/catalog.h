@@ -29,6 +29,11 @@ struct catalog_history {
     const char *group_id;               /* of the replica group that wrote it; NULL: none */
     struct archive_generation generation;
     msec_t superseded_ms; /* when another region became active (generations.h); 0: never */
+    bool discarded;       /* it belongs to a promotion that the replaced region has survived (discarded.h) */
+    /* What the archived frames around its fork show (inherited.h); 0: not known. */
+    msec_t inherited_ms;                   /* the time of the last frame that it has from its parent */
+    msec_t first_frame_ms;                 /* the time of its first own frame */
+    const struct catalog_run *archived_by; /* a run of this history or of a successor that has that frame */
 };
 
 struct catalog_run {
@@ -38,6 +43,7 @@ struct catalog_run {
     bool noted;     /* false: an older version wrote it, and there are no notes */
     bool shortened; /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
     struct archive_notes notes;
+    msec_t *moved_ms; /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
 };
 
 struct catalog_backup {
@@ -51,7 +57,7 @@ struct catalog_backup {
     bool superseded; /* it was taken in a region that had been replaced */
 };
 
-enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT };
+enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT, CATALOG_DISCARDED };
 
 struct catalog_owner {
     char id[CATALOG_OWNER_ID_BYTES + 1];
@@ -64,7 +70,14 @@ struct catalog_owner {
     msec_t started_ms, seen_ms;
 };
 
+struct catalog_options {
+    uint64_t ignored_generation; /* the operator says that the promotion which began it was discarded; 0: none */
+    size_t backups_max;          /* reads only the newest ones; 0: all */
+    bool outline;                /* keeps no lists of files, and searches no log for moves. That is enough for ranges_check_present */
+};
+
 struct catalog {
+    struct catalog_options options;
     struct stored stored;
     struct vfs *vfs;
     char log_dir[VFS_PATH_MAX];
@@ -79,7 +92,17 @@ struct catalog {
 
 /* The repository outlives the catalog. Fails only if the backups cannot be listed. */
 enum err catalog_read(struct stored r, struct catalog **out) WARN_UNUSED;
+enum err catalog_read_with(struct stored r, struct catalog_options o, struct catalog **out) WARN_UNUSED;
 void catalog_free(struct catalog *c); /* accepts NULL */
+
+/* Whether the master of a run had its first slots from the start, as after a promotion. */
+bool catalog_began_with_slots(const struct catalog_run *r);
+
+/* The first time at which a history is known to have had a master; 0: none. */
+msec_t catalog_began_ms(const struct catalog_history *h);
+
+/* The longest archive-interval of an owner's masters. */
+msec_t catalog_interval_ms(const struct catalog *c, size_t owner);
 
 /* ERR_CORRUPT, with the first damage as its text, unless everything could be read. */
 enum err catalog_check_whole(const struct catalog *c) WARN_UNUSED;

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "persistence/segment_dir.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/inherited.h"
 #include "persistence/timeline/owners.h"
 #include "persistence/wal_reader.h"
 
@@ -101,19 +102,33 @@ static char *error_copy(void)
     return xstrdup(err_text());
 }
 
+static void files_forget(struct manifest *m)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        free(m->nodes[i].files);
+        m->nodes[i].files = NULL;
+        m->nodes[i].count = 0;
+    }
+}
+
 static enum err backups_read(struct catalog *c)
 {
     struct stored_names names;
+    size_t skipped = 0;
 
     TRY(stored_names(c->stored, &names));
     c->backups = xcalloc(names.count + 1, sizeof *c->backups);
-    for (; c->backup_count < names.count; c->backup_count++) {
+    if (c->options.backups_max != 0 && names.count > c->options.backups_max)
+        skipped = names.count - c->options.backups_max;
+    for (; skipped + c->backup_count < names.count; c->backup_count++) {
         struct catalog_backup *b = &c->backups[c->backup_count];
 
-        memcpy(b->name, names.names[c->backup_count], sizeof b->name);
+        memcpy(b->name, names.names[skipped + c->backup_count], sizeof b->name);
         b->owner = CATALOG_NONE;
         if (backup_read(c, b) != OK)
             b->damage = error_copy();
+        if (c->options.outline)
+            files_forget(&b->manifest);
     }
     stored_names_free(&names);
     return OK;
@@ -282,9 +297,15 @@ enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, ls
 
 enum err catalog_read(struct stored r, struct catalog **out)
 {
+    return catalog_read_with(r, (struct catalog_options){.outline = false}, out);
+}
+
+enum err catalog_read_with(struct stored r, struct catalog_options o, struct catalog **out)
+{
     struct catalog *c = xcalloc(1, sizeof *c);
     enum err e;
 
+    c->options = o;
     c->stored = r;
     c->vfs = r.vfs;
     vfs_path(c->log_dir, r.path, ARCHIVE_FOLDER);
@@ -294,6 +315,8 @@ enum err catalog_read(struct stored r, struct catalog **out)
         return e;
     }
     runs_read(c);
+    if (inherited_read(c) != OK && c->log_damage == NULL)
+        c->log_damage = error_copy();
     if (owners_assign(c) != OK && c->log_damage == NULL)
         c->log_damage = error_copy();
     replaced_runs_shorten(c);
@@ -310,8 +333,10 @@ void catalog_free(struct catalog *c)
         free(c->backups[i].histories);
         free(c->backups[i].damage);
     }
-    for (size_t i = 0; i < c->run_count; i++)
+    for (size_t i = 0; i < c->run_count; i++) {
         archive_notes_free(&c->runs[i].notes);
+        free(c->runs[i].moved_ms);
+    }
     tdestroy(c->history_index, free);
     free(c->backups);
     free(c->runs);

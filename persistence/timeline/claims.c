@@ -5,7 +5,8 @@
  * (2) The claim of a run that ended before the moment stands, because that master may have taken writes afterwards. Unless another claim
  *     beats it, the moment cannot be restored. The backup's nodes claim their slots in the same way, with the lowest epoch.
  * (3) A promoted replica archives what its master had not. It stands in for the master between the end of that archive and its own
- *     promotion, for the slots that are in the same state at both ends.
+ *     promotion, for the slots that are in the same state at both ends and have not moved in between, as far as it had
+ *     received the log (takeover.h).
  * (4) When another region becomes active, the runs of the former one end, and their claims lose against all later ones, whatever their
  *     epochs are (generations.h).
  */
@@ -15,11 +16,9 @@
 #include "base/timestamp.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/takeover.h"
 
 #include <stdlib.h>
-
-/* A run whose first slots came later than this after its start did not get them by its promotion. */
-enum { PROMOTION_MS_MAX = 10000 };
 
 struct cursor {
     size_t next;    /* changes before this one have been applied */
@@ -35,6 +34,9 @@ struct claim {
     bool inherited; /* the run began with it, so it may be outdated whatever since_ms says */
     bool restored;  /* its history began with a restore */
     bool unsure; /* the state changed at an unknown time around the moment */
+    /* Why no successor stands in for it */
+    bool has_left; /* the slot was elsewhere at some time after until_ms */
+    bool cut_off;  /* the successor may lack writes */
 };
 
 struct claims {
@@ -46,6 +48,7 @@ struct claims {
     bool importer_ended[SLOTS]; /* a run that was importing the slot ends before the moment */
     uint8_t importers[SLOTS];   /* how many result.importers has; one more than fit: too many */
     struct slot_owners result;
+    struct lacks *lacks;
 };
 
 struct claims *claims_new(const struct catalog *c, size_t owner)
@@ -178,7 +181,7 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
             continue;
         }
         claim.since_ms = last->time_ms;
-        claim.inherited = last->time_ms == changes->all[0].time_ms && last->time_ms <= r->notes.started_ms + PROMOTION_MS_MAX;
+        claim.inherited = last->time_ms == changes->all[0].time_ms && catalog_began_with_slots(r);
         claim.epoch = last->epoch;
         claim.state = last->state;
         if (beats(c, &claim, &c->best[slot]))
@@ -189,22 +192,51 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
             c->best[slot].unsure |= c->best[slot].run == r;
 }
 
-/* Rule 3, for a run whose notes begin after the moment. */
+/* Whether the notes of the claim's own master, or of a successor, have gone on without the slot by the moment. */
+static bool is_outdated(const struct claims *c, const struct claim *claim)
+{
+    lsn_t end;
+
+    for (size_t i = 0; i < c->catalog->run_count; i++) {
+        const struct catalog_run *r = &c->catalog->runs[i];
+
+        if (r != claim->run && c->cursors[i].next > 0 && r->run.reached_ms > claim->until_ms &&
+            catalog_descends(c->catalog, r->history, claim->history, &end))
+            return true;
+    }
+    return false;
+}
+
+/* Rule 3, for a run whose notes begin after the moment. Neighbouring slots mostly have the same claim, which is judged once. */
 static void stand_in(struct claims *c, const struct catalog_run *r)
 {
     const struct archive_changes *changes = &r->notes.changes;
+    struct claim judged = {.history = CATALOG_NONE};
+    uint8_t first_states[SLOTS] = {0};
+    bool is_successor = false, covers = false;
     lsn_t end;
 
-    if (changes->all[0].time_ms > r->notes.started_ms + PROMOTION_MS_MAX || !reaches(c, r->run.reached_ms) || is_superseded(c, r))
+    if (!catalog_began_with_slots(r) || is_superseded(c, r))
         return;
     for (size_t i = 0; i < changes->count && changes->all[i].time_ms == changes->all[0].time_ms; i++)
-        for (unsigned slot = changes->all[i].first; slot <= changes->all[i].last; slot++) {
-            struct claim *best = &c->best[slot];
+        archive_change_apply(&changes->all[i], first_states);
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        struct claim *best = &c->best[slot];
 
-            if (best->history != CATALOG_NONE && !reaches(c, best->until_ms) && best->state == changes->all[i].state &&
-                catalog_descends(c->catalog, r->history, best->history, &end))
-                *best = (struct claim){.run = r, .history = r->history, .until_ms = r->run.reached_ms, .state = best->state};
+        if (best->history == CATALOG_NONE || reaches(c, best->until_ms))
+            continue;
+        if (best->history != judged.history || best->run != judged.run) {
+            judged = *best;
+            is_successor = catalog_descends(c->catalog, r->history, best->history, &end) && !is_outdated(c, best);
+            covers = is_successor && takeover_covers(c->catalog, best->history, r->history, c->time_ms);
         }
+        if (!is_successor)
+            continue;
+        best->has_left |= best->state != first_states[slot] || (r->moved_ms != NULL && r->moved_ms[slot] > best->until_ms);
+        best->cut_off |= !covers;
+        if (covers && !best->has_left && reaches(c, r->run.reached_ms))
+            *best = (struct claim){.run = r, .history = r->history, .until_ms = r->run.reached_ms, .state = best->state};
+    }
 }
 
 /* ---- The verdict ---- */
@@ -312,10 +344,30 @@ static void open_slot_settle(struct claims *c, unsigned slot)
     c->result.owner_until_ms[slot] = count > 0 && c->time_ms == INT64_MAX && latest_ms < best->until_ms ? latest_ms : INT64_MAX;
 }
 
-static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failure *failure)
+/* The strongest claim of a slot ends before the moment. */
+static void ended_claim_explain(struct claims *c, unsigned slot)
 {
     const struct claim *best = &c->best[slot];
-    char time[TIMESTAMP_TEXT_MAX];
+    char time[TIMESTAMP_TEXT_MAX] = "";
+
+    if (c->lacks->first == LACK_NONE)
+        (void)timestamp_format(best->until_ms, time);
+    if (lived_on(c, best))
+        lack_add(c->lacks, slot, LACK_NO_OWNER,
+                 "slot %u had moved to a master whose log of that time is not archived: set archive-repository on all nodes", slot);
+    else if (best->run == NULL && c->catalog->histories[best->history].last_run == NULL)
+        lack_add(c->lacks, slot, LACK_NO_OWNER, "no log of the master of slot %u was archived: set archive-repository on all nodes", slot);
+    else if (best->cut_off)
+        lack_add(c->lacks, slot, LACK_TAKEOVER, "the log of the master of slot %u is archived until %s UTC only, and " TAKEOVER_DOUBT, slot,
+                 time);
+    else
+        lack_add(c->lacks, slot, LACK_NOT_YET, "the log of the master of slot %u is archived until %s UTC only%s", slot, time,
+                 best->has_left ? ", and the slot may have moved since" : "");
+}
+
+static void slot_settle(struct claims *c, unsigned slot)
+{
+    const struct claim *best = &c->best[slot];
 
     c->result.owner[slot] = best->history;
     c->result.is_open[slot] = best->history != CATALOG_NONE && best->state == ARCHIVE_SLOT_MIGRATING;
@@ -324,40 +376,30 @@ static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failur
     else
         closed_slot_settle(c, slot);
     if (best->history == CATALOG_NONE)
-        return OK;
-    *failure = SOURCES_NO_OWNER;
+        return;
     if (!reaches(c, best->until_ms) &&
-        (c->time_ms != INT64_MAX || best->run == NULL || is_superseded(c, best->run) || was_given_up(c, best, slot))) {
-        if (lived_on(c, best))
-            return err_set(ERR_NOT_FOUND, "slot %u had moved to a master whose log of that time is not archived: set "
-                                          "archive-repository on all nodes", slot);
-        if (best->run == NULL && c->catalog->histories[best->history].last_run == NULL)
-            return err_set(ERR_NOT_FOUND, "no log of the master of slot %u was archived: set archive-repository on all nodes", slot);
-        *failure = SOURCES_NOT_YET;
-        return err_set(ERR_NOT_FOUND, "the log of the master of slot %u is archived until %s UTC only", slot,
-                       timestamp_format(best->until_ms, time));
-    }
-    if (is_ahead_of_log(best, slot))
-        return err_set(ERR_NOT_FOUND, "slot %u moved to a master whose archived log ends before it had the keys: use --until latest", slot);
-    if (best->unsure)
-        return err_set(ERR_NOT_FOUND, "slot %u changed its owner around that time, and its master stopped before it had archived when",
-                       slot);
-    if (best->state == ARCHIVE_SLOT_MIGRATING && c->importers[slot] > SLOT_IMPORTERS_MAX)
-        return err_set(ERR_NOT_FOUND, "slot %u was being moved key by key to more than %d masters", slot, SLOT_IMPORTERS_MAX);
-    if (best->state != ARCHIVE_SLOT_MIGRATING || c->importers[slot] > 0)
-        return OK;
-    if (c->importer_ended[slot])
-        *failure = SOURCES_NOT_YET;
-    return err_set(ERR_NOT_FOUND, "slot %u was being moved key by key to a master whose log of that time is not archived", slot);
+        (c->time_ms != INT64_MAX || best->run == NULL || is_superseded(c, best->run) || was_given_up(c, best, slot)))
+        ended_claim_explain(c, slot);
+    else if (is_ahead_of_log(best, slot))
+        lack_add(c->lacks, slot, LACK_NO_OWNER,
+                 "slot %u moved to a master whose archived log ends before it had the keys: use --until latest", slot);
+    else if (best->unsure)
+        lack_add(c->lacks, slot, LACK_NO_OWNER,
+                 "slot %u changed its owner around that time, and its master stopped before it had archived when", slot);
+    else if (c->result.is_open[slot] && c->importers[slot] > SLOT_IMPORTERS_MAX)
+        lack_add(c->lacks, slot, LACK_NO_OWNER, "slot %u was being moved key by key to more than %d masters", slot, SLOT_IMPORTERS_MAX);
+    else if (c->result.is_open[slot] && c->importers[slot] == 0)
+        lack_add(c->lacks, slot, c->importer_ended[slot] ? LACK_NOT_YET : LACK_NO_OWNER,
+                 "slot %u was being moved key by key to a master whose log of that time is not archived", slot);
 }
 
-enum err claims_at(struct claims *c, const struct catalog_backup *b, msec_t time_ms, const struct slot_owners **out,
-                   enum sources_failure *failure)
+const struct slot_owners *claims_at(struct claims *c, const struct catalog_backup *b, msec_t time_ms, struct lacks *lacks)
 {
     const struct catalog *all = c->catalog;
     bool back = time_ms < c->time_ms;
 
     c->time_ms = time_ms;
+    c->lacks = lacks;
     backup_claims(c, b);
     for (int pass = 0; pass < 2; pass++)
         for (size_t i = 0; i < all->run_count; i++) {
@@ -375,7 +417,6 @@ enum err claims_at(struct claims *c, const struct catalog_backup *b, msec_t time
                 stand_in(c, r);
         }
     for (unsigned slot = 0; slot < SLOTS; slot++)
-        TRY(slot_settle(c, slot, failure));
-    *out = &c->result;
-    return OK;
+        slot_settle(c, slot);
+    return &c->result;
 }

@@ -4,7 +4,8 @@
 #ifndef CAIRN_PERSISTENCE_TIMELINE_CLAIMS_H
 #define CAIRN_PERSISTENCE_TIMELINE_CLAIMS_H
 
-#include "persistence/timeline/sources.h"
+#include "persistence/timeline/catalog.h"
+#include "persistence/timeline/lack.h"
 
 enum { SLOT_IMPORTERS_MAX = 4 }; /* each interrupted resharding may leave one */
 
@@ -22,10 +23,9 @@ struct claims *claims_new(const struct catalog *c, size_t owner);
 void claims_free(struct claims *c);
 
 /*
- * time_ms: at or after the backup; INT64_MAX: the last owner of each slot, wherever its archive ends. ERR_NOT_FOUND, with a text and
- * *failure: the archive of some slot's owner does not reach that moment. The result is valid until the next call.
+ * time_ms: at or after the backup; INT64_MAX: the last owner of each slot, wherever its archive ends. Adds a lack for each slot
+ * whose owner's archive does not reach that moment. The result is valid until the next call.
  */
-enum err claims_at(struct claims *c, const struct catalog_backup *b, msec_t time_ms, const struct slot_owners **out,
-                   enum sources_failure *failure) WARN_UNUSED;
+const struct slot_owners *claims_at(struct claims *c, const struct catalog_backup *b, msec_t time_ms, struct lacks *lacks);
 
 #endif

@@ -3,20 +3,36 @@
  */
 #include "persistence/timeline/generations.h"
 
+#include "base/timestamp.h"
+
 enum { FIRST_GENERATION = 1 }; /* it begins when the nodes get a region, and replaces nobody */
+enum { OUTLIVED_MS = 30000 };  /* beyond the archive-interval */
 
 void generations_note(struct catalog_history *h, struct archive_generation generation)
 {
+    msec_t confirmed_ms = generation.confirmed_ms > h->generation.confirmed_ms ? generation.confirmed_ms : h->generation.confirmed_ms;
+
     if (generation.number > h->generation.number ||
         (generation.number == h->generation.number && generation.since_ms < h->generation.since_ms))
         h->generation = generation;
+    h->generation.confirmed_ms = confirmed_ms;
+}
+
+bool generations_differ(const struct catalog_history *old, const struct catalog_history *young)
+{
+    return young->generation.number > FIRST_GENERATION && young->generation.number > old->generation.number;
+}
+
+/* A master that archived elsewhere is known only from the log of its successors. */
+static size_t owner_of(const struct catalog *c, const struct catalog_history *h)
+{
+    return h->owner == CATALOG_NONE && h->archived_by != NULL ? c->histories[h->archived_by->history].owner : h->owner;
 }
 
 /* A history without a generation may also be from after the regions, as when a group has become a single server again. */
 static bool supersedes(const struct catalog_history *later, const struct catalog_history *h)
 {
-    return later->owner == h->owner && later->generation.number > h->generation.number &&
-           (h->generation.number != 0 || h->started_ms < later->generation.since_ms);
+    return later->generation.number > h->generation.number && (h->generation.number != 0 || h->started_ms < later->generation.since_ms);
 }
 
 void generations_settle(struct catalog *c)
@@ -27,7 +43,7 @@ void generations_settle(struct catalog *c)
         for (size_t k = 0; later->generation.number > FIRST_GENERATION && k < c->history_count; k++) {
             struct catalog_history *h = &c->histories[k];
 
-            if (supersedes(later, h) && !generations_superseded(h, later->generation.since_ms))
+            if (owner_of(c, later) == h->owner && supersedes(later, h) && !generations_superseded(h, later->generation.since_ms))
                 h->superseded_ms = later->generation.since_ms;
         }
     }
@@ -48,4 +64,39 @@ bool generations_left_behind(const struct catalog *c, const struct catalog_backu
         if (c->histories[i].owner == b->owner && !generations_superseded(&c->histories[i], time_ms) && catalog_continues(c, i, b, 0))
             return false;
     return true;
+}
+
+enum err generations_check_undisputed(const struct catalog *c, size_t owner)
+{
+    msec_t active_ms = 0, replaced_ms = 0;
+    char active[TIMESTAMP_TEXT_MAX], replaced[TIMESTAMP_TEXT_MAX];
+
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+        msec_t *seen_ms = h->superseded_ms != 0 ? &replaced_ms : &active_ms;
+
+        if (h->owner == owner && h->seen_ms > *seen_ms)
+            *seen_ms = h->seen_ms;
+    }
+    if (!generations_outlives(c, owner, replaced_ms, active_ms))
+        return OK;
+    return err_set(ERR_INVALID,
+                   "the promoted region (generation %" PRIu64
+                   ") was last seen at %s UTC, but the one that it replaced went on until %s UTC",
+                   generations_newest(c, owner), timestamp_format(active_ms, active), timestamp_format(replaced_ms, replaced));
+}
+
+bool generations_outlives(const struct catalog *c, size_t owner, msec_t seen_ms, msec_t other_seen_ms)
+{
+    return seen_ms > other_seen_ms + catalog_interval_ms(c, owner) + OUTLIVED_MS;
+}
+
+uint64_t generations_newest(const struct catalog *c, size_t owner)
+{
+    uint64_t newest = 0;
+
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner == owner && c->histories[i].generation.number > newest)
+            newest = c->histories[i].generation.number;
+    return newest;
 }

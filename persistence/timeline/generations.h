@@ -2,7 +2,7 @@
  * generations.h - decides from when the log and the backups of a region no longer count, because the other region has become active.
  *
  * A region that was cut off may go on writing, electing masters, archiving and taking backups after a promotion. Neither its times nor its
- * epochs can be compared with those of the promoted region, so only the generation decides.
+ * epochs can be compared with those of the promoted region, so only the generation decides. discarded.h has the exception.
  */
 #ifndef CAIRN_PERSISTENCE_TIMELINE_GENERATIONS_H
 #define CAIRN_PERSISTENCE_TIMELINE_GENERATIONS_H
@@ -23,5 +23,16 @@ static inline bool generations_superseded(const struct catalog_history *h, msec_
 
 /* Whether a backup has writes that the region which was active at that time never received. */
 bool generations_left_behind(const struct catalog *c, const struct catalog_backup *b, msec_t time_ms);
+
+/* Whether the active region has changed between two histories. */
+bool generations_differ(const struct catalog_history *old, const struct catalog_history *young);
+
+uint64_t generations_newest(const struct catalog *c, size_t owner);
+
+/* Whether one region was seen so much later than the other that this one must have stopped. */
+bool generations_outlives(const struct catalog *c, size_t owner, msec_t seen_ms, msec_t other_seen_ms);
+
+/* ERR_INVALID: a replaced region has outlived the promoted one, so only the operator knows which of them has the latest data. */
+enum err generations_check_undisputed(const struct catalog *c, size_t owner) WARN_UNUSED;
 
 #endif

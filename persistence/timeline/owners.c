@@ -8,13 +8,15 @@
  * (3) A node without slots has no data that a restore needs. It is added to a cluster last, so that it never connects two of them.
  * (4) A replica group has one master at a time, so its histories belong together. The exception is one that lacks data which is in a
  *     backup, as after SYNCSET RESET on an outdated copy.
- * (5) Two regions are one owner, even if both were active for a while. generations.h decides which of them counts.
+ * (5) Two regions are one owner, even if both were active for a while. generations.h decides which of them counts. Only a discarded
+ *     promotion is kept apart (discarded.h).
  */
 #include "persistence/timeline/owners.h"
 
 #include "base/alloc.h"
 #include "persistence/frame.h"
 #include "persistence/restored.h"
+#include "persistence/timeline/discarded.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
 
@@ -38,7 +40,8 @@ static void join(struct grouping *g, size_t a, size_t b)
 {
     size_t first = group_of(g, a);
 
-    g->group[first] = group_of(g, b);
+    if (g->c->histories[a].discarded == g->c->histories[b].discarded)
+        g->group[first] = group_of(g, b);
 }
 
 size_t owners_root_since_reset(const struct catalog *c, size_t history)
@@ -161,7 +164,7 @@ static lsn_t branch_of(const struct catalog *c, size_t a, size_t b)
 
 static bool in_same_replica_group(const struct catalog_history *a, const struct catalog_history *b)
 {
-    return a->group_id != NULL && b->group_id != NULL && strcmp(a->group_id, b->group_id) == 0;
+    return a->group_id != NULL && b->group_id != NULL && strcmp(a->group_id, b->group_id) == 0 && a->discarded == b->discarded;
 }
 
 /*
@@ -197,7 +200,7 @@ static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
     for (size_t i = 0; i < at; i++) {
         lsn_t common;
 
-        if (owners_root_since_reset(c, order[i]) != root)
+        if (owners_root_since_reset(c, order[i]) != root || c->histories[order[i]].discarded != c->histories[own].discarded)
             continue;
         common = branch_of(c, order[i], own);
         if (nearest == CATALOG_NONE || common > most || (common == most && catalog_descends(c, own, order[i], &end))) {
@@ -272,11 +275,14 @@ static void owner_add(struct grouping *g, size_t first)
 {
     struct catalog *c = g->c;
     struct catalog_owner *o = &c->owners[c->owner_count];
-    size_t root = g->beside[first] != CATALOG_NONE ? first : owners_root_since_reset(c, first);
+    size_t root = g->beside[first] != CATALOG_NONE || c->histories[first].discarded ? first : owners_root_since_reset(c, first);
 
     *o = (struct catalog_owner){.from = CATALOG_NONE, .started_ms = c->histories[first].started_ms};
     memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);
-    if (g->beside[first] != CATALOG_NONE) {
+    if (c->histories[first].discarded) {
+        o->origin = CATALOG_DISCARDED;
+        o->from = owner_above(c, c->histories[first].parent);
+    } else if (g->beside[first] != CATALOG_NONE) {
         o->origin = CATALOG_SPLIT;
         o->from = c->histories[g->beside[first]].owner;
     } else if (restored_is_marked(c->histories[root].replid)) {
@@ -323,8 +329,25 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
             c->owners[b->owner].cluster = b->manifest.cluster;
         }
     for (struct catalog_owner *o = c->owners; o < c->owners + c->owner_count; o++)
-        if (o->group_id != NULL)
+        if (o->group_id != NULL && o->origin != CATALOG_DISCARDED)
             owner_name_by_group(c, o);
+}
+
+static void group_all(struct grouping *g, const size_t *order, size_t count)
+{
+    struct catalog *c = g->c;
+
+    free(c->owners);
+    c->owner_count = 0;
+    for (size_t i = 0; i < c->history_count; i++) {
+        g->group[i] = i;
+        g->beside[i] = c->histories[i].owner = CATALOG_NONE;
+        c->histories[i].superseded_ms = 0;
+    }
+    join_clusters(g);
+    join_successors(g, order, count);
+    join_nodes_without_slots(g);
+    owners_make(g, order, count);
 }
 
 enum err owners_assign(struct catalog *c)
@@ -334,18 +357,14 @@ enum err owners_assign(struct catalog *c)
 
     g.group = xcalloc(c->history_count + 1, sizeof *g.group);
     g.beside = xcalloc(c->history_count + 1, sizeof *g.beside);
-    for (size_t i = 0; i < c->history_count; i++) {
-        g.group[i] = i;
-        g.beside[i] = CATALOG_NONE;
+    for (size_t i = 0; i < c->history_count; i++)
         if (c->histories[i].seen_ms != 0 || c->histories[i].last_run != NULL)
             order[count++] = i;
-    }
     starts_refine(&g);
     qsort_r(order, count, sizeof *order, by_start, c);
-    join_clusters(&g);
-    join_successors(&g, order, count);
-    join_nodes_without_slots(&g);
-    owners_make(&g, order, count);
+    group_all(&g, order, count);
+    if (discarded_find(c))
+        group_all(&g, order, count);
     free(g.group);
     free(g.beside);
     free(order);

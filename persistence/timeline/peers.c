@@ -57,8 +57,7 @@ static msec_t start_time(const struct catalog_run *r)
     return r->notes.changes.all[0].time_ms < r->notes.started_ms ? r->notes.changes.all[0].time_ms : r->notes.started_ms;
 }
 
-/* The notes list the peers that the node knew when it last had slots. */
-static msec_t peers_time(const struct catalog_run *r)
+msec_t peers_time(const struct catalog_run *r)
 {
     const struct archive_changes *changes = &r->notes.changes;
     uint8_t states[SLOTS] = {0};

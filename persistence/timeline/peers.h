@@ -14,6 +14,9 @@ void peers_pair(const struct catalog *c, void (*together)(void *context, size_t 
 /* Whether a run had slots and was written by that node or lists it as a peer. */
 bool peers_knew(const struct catalog_run *r, const char *node);
 
+/* The time at which a run knew the peers in its notes, which is when it last had slots. It must have had some. */
+msec_t peers_time(const struct catalog_run *r);
+
 /* For a run that never had a slot: the history of the newest run that had slots and knew the same node. CATALOG_NONE: there is none. */
 size_t peers_host_of(const struct catalog *c, const struct catalog_run *run);
 

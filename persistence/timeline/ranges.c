@@ -1,12 +1,16 @@
 /*
- * ranges.c - whether a moment can be restored changes only at a backup, at the start or end of a run, and where slots move. So one moment
- * is tried for each interval between these.
+ * ranges.c - whether a moment can be restored changes only at a backup, at the start or end of a run, at a takeover, and where slots
+ * move. So one moment is tried for each interval between these.
  */
 #include "persistence/timeline/ranges.h"
 
 #include "base/alloc.h"
 
 #include <stdlib.h>
+
+enum { NEW_OWNER_MS = 10000, LATE_MS = 15 * 60 * 1000 };
+
+#define NO_BACKUP "the repository has no backup that the archived log continues"
 
 static void moment_add(struct buf *moments, msec_t time_ms)
 {
@@ -20,7 +24,6 @@ static int by_time(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-/* The first moment of each interval, ascending. */
 static void moments_collect(const struct catalog *c, size_t owner, struct buf *out)
 {
     moment_add(out, c->owners[owner].seen_ms + 1);
@@ -35,6 +38,11 @@ static void moments_collect(const struct catalog *c, size_t owner, struct buf *o
         if (c->histories[r->history].owner != owner)
             continue;
         moment_add(out, c->histories[r->history].started_ms);
+        moment_add(out, r->run.begun_ms + 1);
+        for (size_t h = r->history; h != CATALOG_NONE && c->histories[h].fork >= r->first; h = c->histories[h].parent) {
+            moment_add(out, c->histories[h].inherited_ms);
+            moment_add(out, catalog_began_ms(&c->histories[h]));
+        }
         moment_add(out, r->run.reached_ms + 1);
         if (c->histories[r->history].superseded_ms != 0)
             moment_add(out, c->histories[r->history].superseded_ms);
@@ -46,7 +54,23 @@ static void moments_collect(const struct catalog *c, size_t owner, struct buf *o
                 moment_add(out, change->from_ms + 1);
         }
     }
-    qsort(out->data, out->size / sizeof(msec_t), sizeof(msec_t), by_time);
+}
+
+size_t ranges_moments(const struct catalog *c, size_t owner, msec_t **out)
+{
+    struct buf collected = {0};
+    size_t count = 0;
+    msec_t *all;
+
+    moments_collect(c, owner, &collected);
+    *out = all = xmalloc(collected.size);
+    memcpy(all, collected.data, collected.size);
+    qsort(all, collected.size / sizeof *all, sizeof *all, by_time);
+    for (size_t i = 0; i < collected.size / sizeof *all && all[i] <= c->owners[owner].seen_ms + 1; i++)
+        if (all[i] > (count > 0 ? all[count - 1] : 0))
+            all[count++] = all[i];
+    buf_free(&collected);
+    return count;
 }
 
 /* Extends the last range if it is of the same kind. A gap keeps its first reason, unless a later one is more than "not archived yet". */
@@ -60,72 +84,58 @@ static void range_add(struct ranges *r, const struct range *next, const char *ga
         *last = *next;
     }
     last->to_ms = next->to_ms;
-    if (gap != NULL && (last->gap == NULL || (last->failure == SOURCES_NOT_YET && next->failure != SOURCES_NOT_YET))) {
+    if (gap != NULL && (last->gap == NULL || (lack_is_early_end(last->lack) && next->lack > last->lack))) {
         free(last->gap);
         last->gap = xstrdup(gap);
-        last->failure = next->failure;
+        last->lack = next->lack;
     }
 }
 
-/* Adds an interval to the ranges, according to its first moment. b: the backup before it; NULL: none. */
-typedef void interval_add(struct source_finder *f, const struct catalog_backup *b, bool is_backup, struct range *next, struct ranges *out);
-
-static void add_restorable(struct source_finder *f, const struct catalog_backup *b, bool is_backup, struct range *next, struct ranges *out)
+static struct question question_at(const struct catalog *c, size_t owner, msec_t time_ms)
 {
-    const struct until u = {.wanted = true, .time_ms = next->from_ms, .position = UINT64_MAX};
-    struct sources sources = {.count = 0};
-    bool restorable;
+    struct question q = {.until = until_time(time_ms)};
 
-    if (b == NULL)
-        return;
-    restorable = is_backup || sources_find(f, b, &u, &sources) == OK;
-    next->failure = sources_failure(f);
-    range_add(out, next, restorable ? NULL : err_text());
-    sources_free(&sources);
+    q.backup = sources_backup_before(c, owner, &q.until, 0);
+    return q;
 }
 
-static void add_archived(struct source_finder *f, const struct catalog_backup *b, bool is_backup, struct range *next, struct ranges *out)
+static void intervals_add(const struct catalog *c, size_t owner, struct ranges *out, bool log_only)
 {
-    bool archived;
-
-    if (is_backup) /* a backup covers its own moment, but that says nothing about the log */
-        return;
-    archived = sources_check_archived(f, b, next->from_ms) == OK;
-    next->failure = sources_failure(f);
-    range_add(out, next, archived ? NULL : err_text());
-}
-
-static void intervals_add(const struct catalog *c, size_t owner, struct ranges *out, interval_add *add)
-{
-    struct source_finder *finder = source_finder_new(c, owner);
-    struct buf collected = {0};
-    const msec_t *moments;
+    struct judge *judge = judge_new(c, owner);
+    msec_t *moments;
+    size_t count = ranges_moments(c, owner, &moments);
 
     *out = (struct ranges){.count = 0};
-    moments_collect(c, owner, &collected);
-    moments = (const msec_t *)collected.data;
-    for (size_t i = 0; i + 1 < collected.size / sizeof *moments && moments[i] <= c->owners[owner].seen_ms; i++) {
-        const struct until u = {.wanted = true, .time_ms = moments[i], .position = UINT64_MAX};
-        struct range next = {.from_ms = moments[i], .to_ms = moments[i + 1] - 1};
-        const struct catalog_backup *b;
+    for (size_t i = 0; i + 1 < count; i++) {
+        struct question q = question_at(c, owner, moments[i]);
+        struct range next = {.from_ms = moments[i], .to_ms = moments[i + 1] - 1, .lack = LACK_GAP};
+        struct verdict v;
 
-        if (next.from_ms > next.to_ms)
+        q.log_only = log_only;
+        if (log_only && q.backup != NULL && q.backup->manifest.time_ms == moments[i]) /* a backup says nothing about the log */
             continue;
-        b = sources_backup_before(c, owner, &u, 0);
-        add(finder, b, b != NULL && b->owner == owner && b->manifest.time_ms == u.time_ms, &next, out);
+        if (log_only || q.backup != NULL) {
+            bool complete = verdict_at(judge, &q, &v);
+
+            next.lack = v.lacks.first;
+            range_add(out, &next, complete ? NULL : v.lacks.reason);
+            sources_free(&v.sources);
+        } else if (out->count > 0) {
+            range_add(out, &next, NO_BACKUP);
+        }
     }
-    buf_free(&collected);
-    source_finder_free(finder);
+    free(moments);
+    judge_free(judge);
 }
 
 void ranges_find(const struct catalog *c, size_t owner, struct ranges *out)
 {
-    intervals_add(c, owner, out, add_restorable);
+    intervals_add(c, owner, out, false);
 }
 
 void ranges_find_archived(const struct catalog *c, size_t owner, struct ranges *out)
 {
-    intervals_add(c, owner, out, add_archived);
+    intervals_add(c, owner, out, true);
 }
 
 void ranges_free(struct ranges *r)
@@ -133,4 +143,50 @@ void ranges_free(struct ranges *r)
     for (size_t i = 0; i < r->count; i++)
         free(r->all[i].gap);
     free(r->all);
+}
+
+/* Masters archive at different times, so the last moments are always incomplete. A slot's new owner needs a moment to say so, too. */
+static bool is_usual_end(const struct catalog *c, size_t owner, const struct range *last)
+{
+    if (!lack_is_early_end(last->lack))
+        return last->lack == LACK_NO_OWNER && last->to_ms - last->from_ms < NEW_OWNER_MS;
+    for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++)
+        if (r->shortened && c->histories[r->history].owner == owner && c->histories[r->history].seen_ms == last->to_ms)
+            return true; /* its master has stepped down, and all its writes can be restored */
+    return last->to_ms - last->from_ms < catalog_interval_ms(c, owner) + LATE_MS;
+}
+
+/* Returns ERR_AGAIN if the end of the archive, from end->from_ms on, is incomplete only in the usual way. */
+static enum err end_check(const struct catalog *c, size_t owner, struct judge *judge, struct range *end)
+{
+    const struct question q = question_at(c, owner, end->from_ms);
+    struct verdict v;
+    bool complete;
+
+    if (q.backup == NULL)
+        return err_set(ERR_NOT_FOUND, NO_BACKUP);
+    complete = verdict_at(judge, &q, &v);
+    sources_free(&v.sources);
+    end->lack = v.lacks.first;
+    if (complete)
+        return OK;
+    return is_usual_end(c, owner, end) ? ERR_AGAIN : err_set(ERR_NOT_FOUND, "%s", v.lacks.reason);
+}
+
+enum err ranges_check_present(const struct catalog *c, size_t owner, bool *settled)
+{
+    struct judge *judge = judge_new(c, owner);
+    struct range end = {.to_ms = c->owners[owner].seen_ms};
+    msec_t *moments;
+    enum err e = ERR_AGAIN;
+
+    *settled = true;
+    for (size_t i = ranges_moments(c, owner, &moments); i > 1 && e == ERR_AGAIN; i--) {
+        end.from_ms = moments[i - 2];
+        e = end_check(c, owner, judge, &end);
+        *settled &= end.lack != LACK_NO_OWNER;
+    }
+    free(moments);
+    judge_free(judge);
+    return e == ERR_AGAIN ? OK : e;
 }

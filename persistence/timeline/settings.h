@@ -9,6 +9,7 @@
  *   group-name <name>
  *   generation <number>        these two only in an active region
  *   generation-since <unix ms>
+ *   generation-confirmed <unix ms>     if it is known: struct archive_generation
  */
 #ifndef CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
 #define CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H

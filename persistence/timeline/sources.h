@@ -39,33 +39,7 @@ const struct catalog_backup *sources_backup_before(const struct catalog *c, size
 /* Whether a backup is not later than the moment. A position is compared with that of this node. */
 bool sources_backup_is_before(const struct manifest *m, const struct until *u, size_t node);
 
-/* Why a moment cannot be restored. */
-enum sources_failure {
-    SOURCES_NOT_YET,  /* the archive ends before it, which is normal for the last moments */
-    SOURCES_GAP,      /* a part of the log is missing */
-    SOURCES_NO_OWNER, /* the owner of a slot did not archive, or is not known */
-};
-
-/* Finds sources in the archive of one owner. Asking for ascending moments is cheap. */
-struct source_finder;
-struct source_finder *source_finder_new(const struct catalog *c, size_t owner);
-void source_finder_free(struct source_finder *f);
-
-/*
- * The sources of a moment at or after the backup. They are in the order of the backup's nodes, and masters that were added follow. It
- * reads no frames. ERR_NOT_FOUND: the text says what is missing, and sources_failure of what kind that is.
- */
-enum err sources_find(struct source_finder *f, const struct catalog_backup *b, const struct until *u, struct sources *out) WARN_UNUSED;
-enum sources_failure sources_failure(const struct source_finder *f);
-
-/* The same for one node of the backup alone, whatever has happened to the other nodes. */
-enum err sources_find_node(struct source_finder *f, const struct catalog_backup *b, size_t node, const struct until *u,
-                           struct sources *out) WARN_UNUSED;
-
-/* Whether the archive of every master of a cluster reaches a moment, with the errors of sources_find. b: NULL if there is no backup. */
-enum err sources_check_archived(struct source_finder *f, const struct catalog_backup *b, msec_t time_ms) WARN_UNUSED;
-
-/* Whether the archive says which node had which slot after this backup. Older versions did not record that. */
-bool sources_know_slots(const struct source_finder *f, const struct catalog_backup *b);
+/* Takes from each source of a cluster the slots that are not wanted, and removes the sources that have none left. */
+void sources_keep(struct sources *s, const bool wanted[SLOTS]);
 
 #endif

@@ -91,3 +91,26 @@ enum err way_next(struct way *w, const struct catalog_run **out)
     *out = NULL;
     return has_arrived(w) || (*out = next_run(w)) != NULL ? OK : way_ends(w, &gap);
 }
+
+msec_t way_gap_before(const struct catalog *c, const struct catalog_run *r)
+{
+    size_t owner = c->histories[r->history].owner;
+    msec_t last_ms = 0;
+
+    for (const struct catalog_run *earlier = c->runs; earlier < r; earlier++) {
+        lsn_t end;
+
+        if (c->histories[earlier->history].owner != owner || !catalog_descends(c, r->history, earlier->history, &end))
+            continue;
+        if (earlier->run.reached >= r->run.begun && end >= r->run.begun)
+            return 0;
+        last_ms = earlier->run.reached_ms;
+    }
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count && last_ms == 0; b++) {
+        const struct manifest_node *base = b->owner == owner ? catalog_base_in(c, r->history, b) : NULL;
+
+        if (base != NULL && base->position < r->run.begun) /* the shard began to archive only after this backup */
+            last_ms = b->manifest.time_ms;
+    }
+    return last_ms;
+}

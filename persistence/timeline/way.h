@@ -9,6 +9,9 @@
 /* Reads no frames. ERR_NOT_FOUND: the archive does not reach the moment; *gap: because a part in between is missing. */
 enum err way_check(const struct source *s, bool *gap) WARN_UNUSED;
 
+/* The time after which the archive lacks a part of the log that leads to `r`; 0: there is no such gap. */
+msec_t way_gap_before(const struct catalog *c, const struct catalog_run *r);
+
 struct way {
     const struct source *source;
     lsn_t at, limit; /* limit: how far the present run is followed */

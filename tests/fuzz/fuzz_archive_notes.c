@@ -1,11 +1,12 @@
 /*
- * fuzz_archive_notes.c - any bytes as the notes of an archived run.
+ * fuzz_archive_notes.c - any bytes as the notes of an archived run, and as a mark of holdings in its log.
  *
  * The checksum is made to fit, or nothing would get past it. What is read can be applied, and prints to a text that is read the same.
  */
 #include "base/check.h"
 #include "base/hash.h"
 #include "persistence/archive_notes.h"
+#include "persistence/timeline/inherited.h"
 
 #include <inttypes.h>
 
@@ -16,7 +17,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf text = {0}, first = {0}, second = {0};
     struct archive_notes notes, again;
     uint8_t states[SLOTS];
+    struct slice served;
 
+    if (inherited_parse_holdings(slice_of(data, size), &(uint64_t){0}, &served))
+        check(served.data >= data && served.data + served.size <= data + size);
     buf_append(&text, data, size);
     buf_append_format(&text, "sum %016" PRIx64 "\n", hash_sum(slice_of(data, size)));
     if (archive_notes_parse(buf_slice(&text), &notes) == OK) {

@@ -24,6 +24,7 @@ add_executable(cairn-snapshot
     timeline/archived.c
     timeline/coverage.c
     timeline/entry.c
+    timeline/incomplete.c
     timeline/lost_run.c
     timeline/owner_names.c
     timeline/plan.c

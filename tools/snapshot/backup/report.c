@@ -108,7 +108,7 @@ static enum err newest_of(const struct catalog *c, const struct known *k, int64_
     for (size_t i = c->backup_count; i-- > 0;) {
         const struct catalog_backup *b = &c->backups[i];
 
-        if (b->damage != NULL || b->superseded)
+        if (b->damage != NULL || b->superseded || c->owners[b->owner].origin == CATALOG_DISCARDED)
             continue;
         if (k->group.id[0] != '\0' ? strcmp(b->settings.group_id, k->group.id) == 0 : b->owner == owner || is_of(&b->manifest, k)) {
             *time_ms = b->manifest.time_ms;

@@ -8,11 +8,13 @@
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/timeline/owner_names.h"
+#include "tools/snapshot/timeline/plan.h"
 
 #include <inttypes.h>
 
 static bool as_json;
 static const char *owner_name;
+static long ignored_generation;
 
 struct listing {
     const struct catalog *c;
@@ -52,10 +54,11 @@ static void owner_print(const struct catalog *c, size_t owner)
     if (ranges.count == 0)
         printf("  nothing can be restored: take a backup\n");
     for (const struct range *r = ranges.all; r != NULL && r < ranges.all + ranges.count; r++) {
-        bool pending = r->gap != NULL && r->failure == SOURCES_NOT_YET && r + 1 == ranges.all + ranges.count;
+        bool pending = r->gap != NULL && lack_is_early_end(r->lack) && r + 1 == ranges.all + ranges.count;
 
         printf("  %-12s%s to %s UTC%s%s\n", r->gap == NULL ? "restorable" : pending ? "incomplete" : "gap",
-               timestamp_format(r->from_ms, from), timestamp_format(r->to_ms, to), r->gap != NULL ? ": " : "", r->gap != NULL ? r->gap : "");
+               timestamp_format(r->from_ms, from), timestamp_format(r->to_ms, to), r->gap != NULL ? ": " : "",
+               r->gap != NULL ? r->gap : "");
     }
     ranges_free(&ranges);
 }
@@ -91,7 +94,7 @@ static void text_print(const struct listing *l)
         else if (shows_backup(l, b))
             printf("%-22s%-22s%6zu%8zu%12s  %s %s%s%s\n", m->name, progress_time(m->time_ms, time), m->count, manifest_files(m),
                    progress_bytes(manifest_bytes(m), size), c->owners[b->owner].id, m->nodes[0].address, b->partial ? " (one shard)" : "",
-                   b->superseded ? " (replaced region)" : "");
+                   b->superseded ? " (replaced region)" : c->histories[b->histories[0]].discarded ? " (discarded promotion)" : "");
     }
     for (size_t i = 0; i < c->owner_count && c->log_damage == NULL; i++)
         if (shows_owner(l, i))
@@ -167,7 +170,7 @@ static void json_ranges(const struct ranges *ranges, bool gaps)
 
 static void json_owner(const struct catalog *c, size_t owner)
 {
-    static const char *const origins[] = {"original", "restored", "split"};
+    static const char *const origins[] = {"original", "restored", "split", "discarded"};
     const struct catalog_owner *o = &c->owners[owner];
     struct ranges ranges;
 
@@ -219,7 +222,7 @@ static enum err list(const char **words, size_t count)
 
     (void)count;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
-    e = catalog_read(repository_stored(r), &c);
+    e = catalog_read_with(repository_stored(r), (struct catalog_options){.ignored_generation = (uint64_t)ignored_generation}, &c);
     if (e == OK && owner_name != NULL)
         e = owners_find(c, owner_name, &l.only);
     if (e == OK) {
@@ -237,6 +240,7 @@ int part_list(int argc, char **argv)
     static const struct option_row rows[] = {
         {"--json", NULL, OPTION_FLAG, &as_json, NULL, "print JSON"},
         OWNER_ROW(&owner_name),
+        PLAN_GENERATION_ROW(&ignored_generation),
         REPOSITORY_ROWS,
     };
     static const struct command_words c = {

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/timestamp.h"
+#include "persistence/timeline/generations.h"
 #include "persistence/timeline/ranges.h"
 #include "tools/snapshot/backup/report.h"
 #include "tools/snapshot/repository/file_check.h"
@@ -16,8 +17,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-enum { NEW_OWNER_MS = 10000, LATE_MS = 15 * 60 * 1000 };
 
 static const char *owner_name;
 
@@ -223,38 +222,21 @@ static void verify_contents(struct verify *v)
             found(v, err_text());
 }
 
-/* Masters archive at different times, so the last moments are always incomplete. A slot's new owner needs a moment to say so, too. */
-static bool is_usual_end(const struct catalog *c, size_t owner, const struct range *r)
-{
-    msec_t interval_ms = 0;
-
-    for (const struct catalog_run *run = c->runs; run != c->runs + c->run_count; run++) {
-        if (c->histories[run->history].owner != owner)
-            continue;
-        if (run->shortened && r->failure == SOURCES_NOT_YET && c->histories[run->history].seen_ms == r->to_ms)
-            return true; /* its master has stepped down, and all its writes can be restored */
-        if (run->notes.interval_s * INT64_C(1000) > interval_ms)
-            interval_ms = run->notes.interval_s * INT64_C(1000);
-    }
-    if (r->failure == SOURCES_NOT_YET)
-        return r->to_ms - r->from_ms < interval_ms + LATE_MS;
-    return r->failure == SOURCES_NO_OWNER && r->to_ms - r->from_ms < NEW_OWNER_MS;
-}
-
 static void verify_gaps(struct verify *v, size_t owner)
 {
     const struct catalog_owner *o = &v->catalog->owners[owner];
+    const bool is_open = ranges_check_present(v->catalog, owner, &(bool){false}) != OK;
     struct ranges ranges;
 
+    v->open_gaps += is_open;
     ranges_find(v->catalog, owner, &ranges);
     for (size_t i = 0; i < ranges.count; i++) {
         const struct range *r = &ranges.all[i];
-        bool last = i + 1 == ranges.count, open = r->to_ms > o->newest->manifest.time_ms;
+        bool last = i + 1 == ranges.count;
         char from[PROGRESS_TEXT_MAX], to[PROGRESS_TEXT_MAX];
 
-        if (r->gap == NULL || (last && is_usual_end(v->catalog, owner, r)))
+        if (r->gap == NULL || (last && !is_open))
             continue;
-        v->open_gaps += open && last;
         printf("gap:owner %s, %s to %s UTC: %s\n", o->id, timestamp_format(r->from_ms, from), timestamp_format(r->to_ms, to), r->gap);
     }
     ranges_free(&ranges);
@@ -297,6 +279,12 @@ static enum err verify_all(struct verify *v, const char *name)
     for (size_t i = 0; i < c->owner_count; i++) {
         if (c->owners[i].newest == NULL || (only != CATALOG_NONE && i != only))
             continue;
+        if (only == CATALOG_NONE && c->owners[i].origin == CATALOG_DISCARDED)
+            continue;
+        if (generations_check_undisputed(c, i) != OK) {
+            printf("gap:owner %s: %s\n", c->owners[i].id, err_text());
+            v->open_gaps++;
+        }
         if (c->log_damage == NULL && catalog_archives(c, i))
             verify_gaps(v, i);
         if (restore && strcmp(name, "latest") == 0)

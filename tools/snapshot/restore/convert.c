@@ -24,7 +24,8 @@
 
 static const char *server_program, *until_text, *before_text, *owner_name, *format = "redis";
 static struct link_options asked;
-static bool key_replace, added_masters, abandoned_moves, skip_unknown;
+static bool key_replace, added_masters, abandoned_moves, skip_unknown, allow_incomplete;
+static long ignored_generation;
 
 /* ---- export ---- */
 
@@ -165,6 +166,8 @@ static enum err export(const char **words, size_t count)
         return err_set(ERR_INVALID, "--format %s: the format must be redis, valkey, redis-8.6 or valkey-9.0", format);
     TRY(until_merge(&until_text, before_text));
     o.until = until_text;
+    o.allow_incomplete = allow_incomplete;
+    o.ignored_generation = (uint64_t)ignored_generation;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
     if (e != OK) {
@@ -193,6 +196,8 @@ int part_export(int argc, char **argv)
         OWNER_ROW(&owner_name),
         PLAN_ADDED_ROW(&added_masters),
         PLAN_ABANDONED_ROW(&abandoned_moves),
+        PLAN_INCOMPLETE_ROW(&allow_incomplete),
+        PLAN_GENERATION_ROW(&ignored_generation),
         {"--format", NULL, OPTION_TEXT, &format, "WORD",
          "redis (the default) or valkey; redis-8.6 or valkey-9.0 for those and earlier versions"},
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE",

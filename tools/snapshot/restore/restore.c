@@ -8,7 +8,8 @@
 
 static long node_number, replicas;
 static const char *node_addresses, *key_pattern, *server_program, *until_text, *before_text, *owner_name;
-static bool key_replace, added_masters, abandoned_moves, into_empty, rejoins;
+static bool key_replace, added_masters, abandoned_moves, into_empty, rejoins, allow_incomplete;
+static long ignored_generation;
 static uint64_t rate_max;
 static struct link_options asked;
 
@@ -126,6 +127,8 @@ static enum err run(const char **words, size_t count)
     TRY(words_check(count));
     TRY(until_merge(&until_text, before_text));
     o.until = until_text;
+    o.allow_incomplete = allow_incomplete;
+    o.ignored_generation = (uint64_t)ignored_generation;
     o.target = key_pattern != NULL || rejoins ? &asked : NULL;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
@@ -153,6 +156,8 @@ int part_restore(int argc, char **argv)
         UNTIL_BEFORE_ROW(&before_text),
         PLAN_ADDED_ROW(&added_masters),
         PLAN_ABANDONED_ROW(&abandoned_moves),
+        PLAN_INCOMPLETE_ROW(&allow_incomplete),
+        PLAN_GENERATION_ROW(&ignored_generation),
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "limit the bytes written per second, for example 20mb (default: no limit)"},
         {"--into-empty", NULL, OPTION_FLAG, &into_empty, NULL, "restore everything into a running node or cluster, which must be empty"},
         {"--keys", NULL, OPTION_TEXT, &key_pattern, "PATTERN",

@@ -1,5 +1,5 @@
 /*
- * coverage.c - finds the holes in the log of each shard, and asks ranges.c when a master of a cluster had not archived at all.
+ * coverage.c - reports the ranges in which the verdict finds changes missing, as far as they overlap the searched time.
  */
 #include "tools/snapshot/timeline/coverage.h"
 
@@ -10,47 +10,11 @@
 
 static bool is_wanted(const struct coverage *c, size_t owner)
 {
-    return (c->owner == CATALOG_NONE || c->owner == owner) && catalog_archives(c->catalog, owner);
+    return (c->owner == CATALOG_NONE ? c->catalog->owners[owner].origin != CATALOG_DISCARDED : c->owner == owner) &&
+           catalog_archives(c->catalog, owner);
 }
 
-/* The time after which the archive lacks a part of the log that leads to `r`; 0: there is no such gap. */
-static msec_t gap_before(const struct catalog *c, const struct catalog_run *r)
-{
-    size_t owner = c->histories[r->history].owner;
-    msec_t last_ms = 0;
-
-    for (const struct catalog_run *earlier = c->runs; earlier < r; earlier++) {
-        lsn_t end;
-
-        if (c->histories[earlier->history].owner != owner || !catalog_descends(c, r->history, earlier->history, &end))
-            continue;
-        if (earlier->run.reached >= r->run.begun && end >= r->run.begun)
-            return 0;
-        last_ms = earlier->run.reached_ms;
-    }
-    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count && last_ms == 0; b++) {
-        const struct manifest_node *base = b->owner == owner ? catalog_base_in(c, r->history, b) : NULL;
-
-        if (base != NULL && base->position < r->run.begun) /* the shard began to archive only after this backup */
-            last_ms = b->manifest.time_ms;
-    }
-    return last_ms;
-}
-
-static void gaps_print(const struct coverage *c, size_t owner)
-{
-    char from[MOMENT_TEXT_MAX], to[MOMENT_TEXT_MAX];
-
-    for (const struct catalog_run *r = c->catalog->runs; r < c->catalog->runs + c->catalog->run_count; r++) {
-        msec_t from_ms = c->catalog->histories[r->history].owner == owner ? gap_before(c->catalog, r) : 0;
-
-        if (from_ms != 0 && from_ms <= c->until_ms && r->run.begun_ms >= c->since_ms)
-            fprintf(stderr, "warning: the archive has a gap from %s to %s, so changes of that time may be missing\n",
-                    moment_format(from_ms, from), moment_format(r->run.begun_ms, to));
-    }
-}
-
-/* Returns the last moment that all masters of the owner have archived. The caller frees the ranges, which only a cluster has. */
+/* Returns the last moment that all masters of the owner have archived. The caller frees the ranges. */
 static msec_t archive_end(const struct catalog *c, size_t owner, struct ranges *out)
 {
     msec_t end_ms = 0;
@@ -58,9 +22,7 @@ static msec_t archive_end(const struct catalog *c, size_t owner, struct ranges *
     for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
         if (c->histories[r->history].owner == owner && r->run.reached_ms > end_ms)
             end_ms = r->run.reached_ms;
-    *out = (struct ranges){.count = 0};
-    if (c->owners[owner].cluster)
-        ranges_find_archived(c, owner, out);
+    ranges_find_archived(c, owner, out);
     if (out->count > 0 && out->all[out->count - 1].gap != NULL && out->all[out->count - 1].from_ms <= end_ms)
         end_ms = out->all[out->count - 1].from_ms - 1;
     return end_ms;
@@ -79,14 +41,16 @@ static void owner_print(const struct coverage *c, size_t owner)
 
     if (c->catalog->owner_count > 1)
         snprintf(which, sizeof which, " for owner %s", c->catalog->owners[owner].id);
-    gaps_print(c, owner);
     for (size_t i = 0; i < ranges.count; i++) {
         const struct range *r = &ranges.all[i];
 
-        if (is_missed(c, r))
+        if (is_missed(c, r) && r->lack == LACK_GAP)
+            fprintf(stderr, "warning: the archive has a gap from %s to %s, so changes of that time may be missing\n",
+                    moment_format(r->from_ms, from), moment_format(r->to_ms, to));
+        else if (is_missed(c, r))
             fprintf(stderr, "warning: the search is incomplete from %s to %s%s: %s%s\n", moment_format(r->from_ms, from),
                     moment_format(r->to_ms, to), which, r->gap,
-                    r->failure == SOURCES_NOT_YET && i + 1 == ranges.count ? ". Use --wait to wait for the masters that are running" : "");
+                    r->lack == LACK_NOT_YET && i + 1 == ranges.count ? ". Use --wait to wait for the masters that are running" : "");
     }
     if (end_ms < c->until_ms)
         fprintf(stderr, "the archive ends at %s%s\n", moment_format(end_ms, to), which);
@@ -121,7 +85,7 @@ static bool is_covered(const struct coverage *c, size_t owner)
     bool covered = archive_end(c->catalog, owner, &ranges) >= c->until_ms;
 
     for (size_t i = 0; i < ranges.count; i++)
-        covered = covered && !is_missed(c, &ranges.all[i]);
+        covered = covered && (!is_missed(c, &ranges.all[i]) || ranges.all[i].lack == LACK_TAKEOVER); /* those changes were undone */
     ranges_free(&ranges);
     return covered;
 }

@@ -11,7 +11,7 @@
 
 const char *owners_describe(const struct catalog *c, size_t owner, char out[OWNERS_TEXT_MAX])
 {
-    static const char *const origins[] = {"", ", restored from ", ", split off from "};
+    static const char *const origins[] = {"", ", restored from ", ", split off from ", ", a discarded promotion of "};
     const struct catalog_owner *o = &c->owners[owner];
     const char *from = o->from != CATALOG_NONE ? c->owners[o->from].id : "an earlier one";
     const char *kind = o->group_id != NULL ? "group" : "server";
@@ -37,8 +37,8 @@ static bool has_name(const struct catalog *c, size_t owner, const char *name)
     size_t size = strlen(name);
 
     for (size_t i = 0; i < c->history_count && size >= CATALOG_OWNER_ID_BYTES; i++)
-        if (c->histories[i].owner == owner &&
-            (strncmp(c->histories[i].replid, name, size) == 0 || strncmp(c->histories[owners_root_since_reset(c, i)].replid, name, size) == 0))
+        if (c->histories[i].owner == owner && (strncmp(c->histories[i].replid, name, size) == 0 ||
+                                               strncmp(c->histories[owners_root_since_reset(c, i)].replid, name, size) == 0))
             return true;
     if (size >= CATALOG_OWNER_ID_BYTES && c->owners[owner].group_id != NULL && strncmp(c->owners[owner].group_id, name, size) == 0)
         return true;
@@ -57,7 +57,7 @@ enum err owners_find(const struct catalog *c, const char *name, size_t *out)
         if (strcmp(c->owners[*out].id, name) == 0)
             return OK;
     for (size_t i = 0; i < c->owner_count; i++)
-        if (has_name(c, i, name)) {
+        if (c->owners[i].origin != CATALOG_DISCARDED && has_name(c, i, name)) {
             *out = i;
             found++;
         }

@@ -7,7 +7,10 @@
 #include "persistence/timeline/owners.h"
 #include "tools/snapshot/client/link.h"
 
-#define OWNER_ROW(text) {"--owner", NULL, OPTION_TEXT, text, "ID", "the server or cluster to use, as \"list\" shows it"}
+#define OWNER_ROW(text)                                                                                                                    \
+    {                                                                                                                                      \
+        "--owner", NULL, OPTION_TEXT, text, "ID", "the server or cluster to use, as \"list\" shows it"                                     \
+    }
 
 /* By its id, or the beginning of one of its replication ids, or an address in its backups. The error lists the owners. */
 enum err owners_find(const struct catalog *c, const char *name, size_t *out) WARN_UNUSED;

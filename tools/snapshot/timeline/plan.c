@@ -1,5 +1,5 @@
 /*
- * plan.c - chooses the owner, then the backup, then the moment, and asks sources.c for the rest.
+ * plan.c - chooses the owner, then the backup, then the moment, and asks verdict.h for the rest.
  */
 #include "tools/snapshot/timeline/plan.h"
 
@@ -7,9 +7,11 @@
 #include "base/timestamp.h"
 #include "persistence/frame.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/verdict.h"
 #include "persistence/timeline/way.h"
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/repository/repository.h"
+#include "tools/snapshot/timeline/incomplete.h"
 #include "tools/snapshot/timeline/lost_run.h"
 #include "tools/snapshot/timeline/recent.h"
 
@@ -24,8 +26,8 @@ struct planning {
     size_t owner;
     size_t entry_owner; /* of the entry that --before names */
     const struct catalog_backup *backup;
-    struct source_finder *finder;
-    bool too_early; /* the plan has failed because the archive ends before the moment */
+    struct judge *judge;
+    struct lacks lacks; /* of the last verdict */
 };
 
 /* ---- The owner ---- */
@@ -48,7 +50,7 @@ static enum err owner_choose(struct planning *p)
         return OK;
     }
     for (size_t i = 0; i < c->owner_count; i++)
-        if (c->owners[i].newest != NULL) {
+        if (c->owners[i].newest != NULL && c->owners[i].origin != CATALOG_DISCARDED) {
             p->owner = i;
             with_backups++;
             with_data += has_data(c, i);
@@ -88,12 +90,31 @@ static enum err rivals_check(const struct planning *p)
         if (i == p->owner || other->origin == CATALOG_ORIGINAL || other->from != p->owner || other->started_ms > p->plan->until.time_ms ||
             (other->origin == CATALOG_RESTORED ? own->seen_ms > other->started_ms : !other->wrote))
             continue;
-        if (p->plan->until.position != UINT64_MAX && other->origin == CATALOG_RESTORED)
+        if (other->origin == CATALOG_DISCARDED || (p->plan->until.position != UINT64_MAX && other->origin == CATALOG_RESTORED))
             continue;
         owners_print_choices(p->c);
         return err_set(ERR_INVALID, "two histories continue from that data, %s and %s: choose one with --owner", own->id,
                        other->id);
     }
+    return OK;
+}
+
+/* The latest data is in doubt if the region that does not count has outlived the one that does. */
+static enum err regions_check(const struct planning *p)
+{
+    const struct catalog *c = p->c;
+
+    if (!p->o->allow_incomplete && generations_check_undisputed(c, p->owner) != OK) {
+        fprintf(stderr, "--ignore-generation %" PRIu64 " restores the replaced region, and --allow-incomplete the promoted one\n",
+                generations_newest(c, p->owner));
+        return ERR_INVALID;
+    }
+    for (size_t i = 0; i < c->owner_count && p->o->owner == NULL && p->o->ignored_generation == 0; i++)
+        if (c->owners[i].origin == CATALOG_DISCARDED && c->owners[i].from == p->owner &&
+            generations_outlives(c, p->owner, c->owners[i].seen_ms, c->owners[p->owner].seen_ms)) {
+            owners_print_choices(c);
+            return err_set(ERR_INVALID, "a promoted region has outlived the region that removed it: choose one with --owner");
+        }
     return OK;
 }
 
@@ -241,12 +262,25 @@ static enum err strangers_add(struct planning *p, const struct until *u, struct 
 
 /* ---- The moment ---- */
 
+/* Adds the sources of a moment to *out. node: as in struct question. ERR_NOT_FOUND: p->lacks says what is missing. */
+static enum err ask(struct planning *p, const struct until *u, size_t node, struct sources *out)
+{
+    struct verdict v;
+    bool complete = verdict_at(p->judge, &(struct question){.backup = p->backup, .until = *u, .node = node}, &v);
+
+    for (size_t i = 0; complete && i < v.sources.count; i++)
+        *sources_add(out, &p->backup->manifest, NULL) = v.sources.all[i];
+    sources_free(&v.sources);
+    p->lacks = v.lacks;
+    return complete ? OK : err_set(ERR_NOT_FOUND, "%s", v.lacks.reason);
+}
+
 static enum err find_all(struct planning *p, const struct until *u, struct sources *out)
 {
     enum err e;
 
-    TRY(sources_find(p->finder, p->backup, u, out));
-    if (!p->backup->manifest.cluster || p->backup->partial || sources_know_slots(p->finder, p->backup))
+    TRY(ask(p, u, 0, out));
+    if (!p->backup->manifest.cluster || p->backup->partial || verdict_knows_slots(p->judge, p->backup))
         return OK;
     e = newcomers_check(p, u, out);
     if (e == OK)
@@ -301,11 +335,11 @@ static enum err latest_of_cluster(struct planning *p)
             plan->until = u;
             latest_print(plan);
         }
-        if (e != ERR_NOT_FOUND || sources_failure(p->finder) != SOURCES_NOT_YET)
+        if (e != ERR_NOT_FOUND || !lack_is_early_end(p->lacks.first))
             return e;
     }
     for (size_t node = 0; node < plan->backup->count; node++) { /* each must have an archive, or "latest" promises too much */
-        enum err e = sources_find_node(p->finder, p->backup, node, &plan->until, &plan->sources);
+        enum err e = ask(p, &plan->until, node + 1, &plan->sources);
 
         sources_free(&plan->sources);
         TRY(e);
@@ -328,6 +362,19 @@ static bool slots_were_given_up(const struct planning *p)
     return false;
 }
 
+/* Whether the node of --node has kept its slots, and none of them lacks anything. */
+static bool concerns_only_others(const struct planning *p)
+{
+    const bool by_slots = verdict_knows_slots(p->judge, p->backup);
+    bool own[SLOTS];
+
+    manifest_slots(&p->plan->backup->nodes[p->o->node - 1], own);
+    for (unsigned slot = 0; by_slots && slot < SLOTS; slot++)
+        if (own[slot] && p->lacks.of_slot[slot] != LACK_NONE)
+            return false;
+    return !slots_were_given_up(p);
+}
+
 /* Only one node goes on from the backup. The others keep their place in the list, for their slots. */
 static enum err one_node_find(struct planning *p)
 {
@@ -337,7 +384,7 @@ static enum err one_node_find(struct planning *p)
         return err_set(ERR_INVALID, "a position belongs to the log of one node: name it with --node, or use a time");
     for (size_t node = 0; node < m->count; node++)
         if (m->count == 1 || node + 1 == p->o->node)
-            TRY(sources_find_node(p->finder, p->backup, node, &p->plan->until, &p->plan->sources));
+            TRY(ask(p, &p->plan->until, node + 1, &p->plan->sources));
         else
             (void)sources_add(&p->plan->sources, m, &m->nodes[node]);
     return OK;
@@ -358,8 +405,8 @@ static enum err moment_find(struct planning *p)
         return OK;
     }
     e = find_all(p, &plan->until, &plan->sources);
-    if (e == ERR_NOT_FOUND && p->o->node > 0 && p->o->node <= plan->backup->count && !slots_were_given_up(p))
-        return one_node_find(p); /* what is missing may concern only other nodes */
+    if (e == ERR_NOT_FOUND && p->o->node > 0 && p->o->node <= plan->backup->count && concerns_only_others(p))
+        return one_node_find(p);
     for (size_t i = 0; e == OK && plan->until.time_ms == INT64_MAX && i < plan->sources.count; i++) {
         const struct source *s = &plan->sources.all[i];
 
@@ -386,10 +433,11 @@ static enum err entry_check(const struct planning *p)
 
 static enum err choose(struct planning *p)
 {
-    char text[512];
     enum err e;
 
     TRY(backup_choose(p));
+    if (p->plan->until.wanted ? p->plan->until.time_ms == INT64_MAX : strcmp(p->o->name, "latest") == 0)
+        TRY(regions_check(p));
     p->plan->backup = &p->backup->manifest;
     p->plan->owner = p->owner;
     if (!p->plan->until.wanted) {
@@ -403,21 +451,34 @@ static enum err choose(struct planning *p)
         return err_context(e, "name a time that \"cairn-snapshot list\" shows");
     TRY(entry_check(p));
     TRY(rivals_check(p));
-    p->finder = source_finder_new(p->c, p->owner);
+    p->judge = judge_new(p->c, p->owner);
     e = moment_find(p);
-    p->too_early = e == ERR_NOT_FOUND && sources_failure(p->finder) == SOURCES_NOT_YET;
-    source_finder_free(p->finder);
+    judge_free(p->judge);
     if (e == OK && p->plan->until.before_flush && p->plan->backup->cluster)
         recent_warn_of_flushes(p->c, p->owner, &p->plan->until);
-    if (e != ERR_NOT_FOUND)
-        return e;
-    snprintf(text, sizeof text, "%s", err_text());
-    return err_set(e, "%s. \"cairn-snapshot list\" shows the times that can be restored", text);
+    return e;
+}
+
+/* The verdict has found that something is missing. */
+static enum err refuse_or_salvage(struct planning *p)
+{
+    const struct question q = {.backup = p->backup, .until = p->plan->until};
+    const bool by_time = q.until.position == UINT64_MAX;
+
+    sources_free(&p->plan->sources);
+    if (p->o->allow_incomplete && by_time)
+        return incomplete_salvage(p->c, p->owner, &q, p->o->node > 0, &p->plan->sources);
+    if (by_time)
+        incomplete_explain(p->c, p->owner, &q);
+    return err_set(ERR_NOT_FOUND, "%s%s. \"cairn-snapshot list\" shows the times that can be restored",
+                   q.until.may_wait && p->lacks.first == LACK_NOT_YET
+                       ? "that moment is not archived (--until latest restores everything that is archived): " : "", p->lacks.reason);
 }
 
 static enum err read_and_choose(const struct repository *r, struct planning *p)
 {
-    TRY(catalog_read(repository_stored(r), &p->plan->catalog));
+    TRY(catalog_read_with(repository_stored(r), (struct catalog_options){.ignored_generation = p->o->ignored_generation},
+                          &p->plan->catalog));
     p->c = p->plan->catalog;
     if (p->plan->until.before_entry)
         TRY(recent_entry_find(p->c, &p->plan->until, &p->entry_owner));
@@ -433,10 +494,11 @@ static enum err choose_patiently(const struct repository *r, const struct plan_o
         struct planning p = {.repository = r, .o = o, .plan = plan};
         enum err e = read_and_choose(r, &p);
 
-        if (e != ERR_NOT_FOUND || !plan->until.may_wait || !p.too_early)
+        if (e != ERR_NOT_FOUND || p.lacks.first == LACK_NONE)
             return e;
-        if (!recent_wait(recent_next_round(p.c, p.owner, plan->until.time_ms), last_ms, first))
-            return err_context(e, "that moment is not archived (--until latest restores everything that is archived)");
+        if (!plan->until.may_wait || p.lacks.first != LACK_NOT_YET ||
+            !recent_wait(recent_next_round(p.c, p.owner, plan->until.time_ms), last_ms, first))
+            return refuse_or_salvage(&p);
         plan_free(plan);
         *plan = (struct plan){.until = plan->until};
     }

@@ -13,6 +13,10 @@
     {"--added-masters", NULL, OPTION_FLAG, flag, NULL, "for a log that older versions archived: also the masters that the backup lacks"}
 #define PLAN_ABANDONED_ROW(flag) \
     {"--abandoned-moves", NULL, OPTION_FLAG, flag, NULL, "with --until: also the keys that an abandoned slot move had left on its target"}
+#define PLAN_INCOMPLETE_ROW(flag) \
+    {"--allow-incomplete", NULL, OPTION_FLAG, flag, NULL, "if writes may be missing, restore each slot to its last complete moment"}
+#define PLAN_GENERATION_ROW(number) \
+    {"--ignore-generation", NULL, OPTION_NUMBER, number, "N", "treat the promotion that began this generation as discarded"}
 
 struct plan_options {
     const char *name;                  /* of a backup, or "latest" */
@@ -20,7 +24,8 @@ struct plan_options {
     const char *owner;                 /* NULL: the backup's, or the target's, or the only one */
     const struct link_options *target; /* the running node that is restored into; NULL: none */
     size_t node;                       /* 1 to N: only this master is restored; 0: all */
-    bool added_masters, abandoned_moves;
+    bool added_masters, abandoned_moves, allow_incomplete;
+    uint64_t ignored_generation; /* struct catalog_options */
 };
 
 struct plan {

@@ -32,8 +32,10 @@ static enum err note_slots(const struct replay *w, const struct frame *f)
         if (effect.slot >= SLOTS || effect.keys <= 0 || s->slots[effect.slot])
             continue;
         if (w->slots == NULL)
-            return err_set(ERR_INVALID, "slot %u moved to this node at %s UTC, after the backup: name an earlier moment, or restore "
-                                        "with --keys '*' into an empty cluster", effect.slot, progress_time(f->head.time_ms, time));
+            return err_set(ERR_INVALID,
+                           "slot %u moved to this node at %s UTC, after the backup: name an earlier moment, or restore "
+                           "with --keys '*' into an empty cluster",
+                           effect.slot, progress_time(f->head.time_ms, time));
         w->slots[effect.slot] = true;
     }
     return OK;

@@ -1,0 +1,291 @@
+/*
+ * verdict.c - finds the histories that held the data at a moment, and checks that the archive leads to each from a backup.
+ *
+ * In a cluster the slots' owners decide (claims.c). A single server, a single node of a cluster, and a cluster whose archive has no notes
+ * follow each node of the backup through its failovers instead.
+ */
+#include "persistence/timeline/verdict.h"
+
+#include "base/alloc.h"
+#include "persistence/timeline/claims.h"
+#include "persistence/timeline/generations.h"
+#include "persistence/timeline/takeover.h"
+#include "persistence/timeline/way.h"
+
+#include <stdlib.h>
+
+struct judge {
+    const struct catalog *catalog;
+    size_t owner;
+    struct claims *claims;
+    struct lacks *lacks; /* of the present question */
+};
+
+struct judge *judge_new(const struct catalog *c, size_t owner)
+{
+    struct judge *j = xmalloc(sizeof *j);
+
+    *j = (struct judge){.catalog = c, .owner = owner, .claims = claims_new(c, owner)};
+    return j;
+}
+
+void judge_free(struct judge *j)
+{
+    claims_free(j->claims);
+    free(j);
+}
+
+/*
+ * With --before ENTRY, `history` was chosen for the millisecond before the entry. If the entry is among the first writes after a failover,
+ * that is still the old master, whose log lacks the new master's writes before the entry. Returns the history that has the entry.
+ */
+static size_t history_with_entry(const struct judge *j, size_t history, const struct until *u)
+{
+    const struct catalog *c = j->catalog;
+    size_t found = history;
+    lsn_t end;
+
+    if (until_leads_through(c, history, u->entry))
+        return history;
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+
+        if (h->owner == j->owner && h->last_run != NULL && h->started_ms > u->time_ms && catalog_descends(c, i, history, &end) &&
+            until_leads_through(c, i, u->entry) && (found == history || h->started_ms < c->histories[found].started_ms))
+            found = i;
+    }
+    return found;
+}
+
+static void source_aim(struct judge *j, struct source *s, size_t history, const struct until *u)
+{
+    bool gap = false;
+
+    s->catalog = j->catalog;
+    s->history = u->before_entry ? history_with_entry(j, history, u) : history;
+    s->until = *u;
+    /* The log that has the entry ends by position alone: the clock of an earlier master may have been ahead. */
+    if (u->before_entry && until_leads_through(j->catalog, s->history, u->entry)) {
+        s->until.time_ms = INT64_MAX;
+        s->until.position = u->entry.position;
+    }
+    if (s->abandoned || way_check(s, &gap) == OK)
+        return;
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (s->slots[slot] || !s->slots_known)
+            lack_add(j->lacks, slot, gap ? LACK_GAP : LACK_NOT_YET, "%s", err_text());
+}
+
+/* ---- One node through its failovers ---- */
+
+/* A replica that is taken out of its cluster begins a history too, but with no slots and no data. */
+static bool is_successor(const struct judge *j, size_t history, const struct catalog_backup *b, size_t node, msec_t time_ms)
+{
+    const struct catalog_history *h = &j->catalog->histories[history];
+
+    if (generations_superseded(h, time_ms))
+        return false;
+    if (h->owner != j->owner || h->last_run == NULL || !catalog_continues(j->catalog, history, b, node))
+        return false;
+    return history == b->histories[node] || h->last_run->notes.node[0] == '\0' || h->last_run->notes.changes.count > 0;
+}
+
+/* The last master that had started by then; if its archive ends too early, the next one, which has archived the rest. */
+static size_t master_at(const struct judge *j, const struct catalog_backup *b, size_t node, msec_t time_ms)
+{
+    const struct catalog_history *all = j->catalog->histories;
+    size_t last = CATALOG_NONE, next = CATALOG_NONE;
+    lsn_t end;
+
+    for (size_t i = 0; i < j->catalog->history_count; i++)
+        if (all[i].started_ms <= time_ms && is_successor(j, i, b, node, time_ms) &&
+            (last == CATALOG_NONE || all[i].started_ms > all[last].started_ms))
+            last = i;
+    if (last != CATALOG_NONE && all[last].last_run->run.reached_ms >= time_ms)
+        return last;
+    for (size_t i = 0; i < j->catalog->history_count; i++)
+        if (all[i].started_ms > time_ms && is_successor(j, i, b, node, time_ms) &&
+            (last == CATALOG_NONE || catalog_descends(j->catalog, i, last, &end)) &&
+            (next == CATALOG_NONE || all[i].started_ms < all[next].started_ms))
+            next = i;
+    return next != CATALOG_NONE ? next : last;
+}
+
+/* Adds a lack if `history` took over after the moment, and may not have received all writes until then. */
+static void takeover_check(struct judge *j, const struct catalog_backup *b, size_t node, size_t history, msec_t time_ms)
+{
+    if (!takeover_covers(j->catalog, b->histories[node], history, time_ms))
+        lack_add(j->lacks, LACK_ALL_SLOTS, LACK_TAKEOVER, "the archive of the master of that time ends earlier, and " TAKEOVER_DOUBT);
+}
+
+static void find_by_node(struct judge *j, const struct question *q, size_t node, struct sources *out)
+{
+    const struct catalog_backup *b = q->backup;
+    const struct manifest_node *n = &b->manifest.nodes[node];
+    size_t history = master_at(j, b, node, q->until.time_ms);
+
+    if (history == CATALOG_NONE) {
+        lack_add(j->lacks, LACK_ALL_SLOTS, LACK_NOT_YET, "no log of %s was archived after backup %s (archive-repository)", n->address,
+                 b->name);
+        return;
+    }
+    source_aim(j, sources_add(out, &b->manifest, n), history, &q->until);
+    takeover_check(j, b, node, history, out->all[out->count - 1].until.time_ms);
+}
+
+/* ---- A cluster by its slots ---- */
+
+/* A master that had no slots at the time of the backup is not in it, but it may be in an earlier one. */
+static const struct manifest_node *base_of(const struct catalog *c, const struct catalog_backup *newest, size_t history)
+{
+    const struct manifest_node *base = NULL;
+
+    for (size_t i = (size_t)(newest - c->backups) + 1; i-- > 0 && base == NULL;)
+        base = catalog_base_in(c, history, &c->backups[i]);
+    return base;
+}
+
+struct gathering {
+    struct judge *judge;
+    const struct catalog_backup *backup;
+    const struct until *until;
+    struct sources *out;
+    const msec_t *owner_until_ms;
+    bool abandoned;
+    size_t left[SLOTS]; /* by slot: the history that has it, until that has become a source */
+};
+
+static void gather_one(struct gathering *g, size_t history, bool importing, msec_t until_ms)
+{
+    struct source *s = sources_add(g->out, &g->backup->manifest, base_of(g->judge->catalog, g->backup, history));
+    struct until until = *g->until;
+
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        s->slots[slot] = g->left[slot] == history && (importing || g->owner_until_ms[slot] == until_ms);
+        if (s->slots[slot] || (g->left[slot] == history && until_ms == INT64_MAX))
+            g->left[slot] = CATALOG_NONE;
+    }
+    s->slots_known = true;
+    s->importing = importing;
+    s->ends_early = until_ms != INT64_MAX;
+    if (s->ends_early)
+        until.time_ms = until_ms;
+    s->abandoned = g->abandoned;
+    source_aim(g->judge, s, history, &until);
+}
+
+/* node: only the successors of this node of the backup; CATALOG_NONE: all. */
+static void gather(struct gathering *g, size_t node, bool importing)
+{
+    size_t passed = CATALOG_NONE;
+
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        size_t history = g->left[slot];
+
+        if (history == CATALOG_NONE || history == passed)
+            continue;
+        if (node == CATALOG_NONE || catalog_continues(g->judge->catalog, history, g->backup, node))
+            gather_one(g, history, importing, INT64_MAX);
+        passed = history;
+    }
+}
+
+static void gather_importers(struct gathering *g, const struct slot_owners *owners)
+{
+    for (size_t i = 0; i < SLOT_IMPORTERS_MAX; i++) {
+        for (unsigned slot = 0; slot < SLOTS; slot++)
+            g->left[slot] = owners->is_open[slot] != g->abandoned ? owners->importers[i][slot] : CATALOG_NONE;
+        gather(g, CATALOG_NONE, true);
+    }
+}
+
+static void find_by_slots(struct judge *j, const struct catalog_backup *b, const struct until *u, struct sources *out)
+{
+    struct gathering g = {.judge = j, .backup = b, .until = u, .out = out};
+    const struct slot_owners *owners = claims_at(j->claims, b, u->time_ms, j->lacks);
+
+    g.owner_until_ms = owners->owner_until_ms;
+    memcpy(g.left, owners->owner, sizeof g.left);
+    for (size_t node = 0; node < b->manifest.count; node++)
+        gather(&g, node, false);
+    gather(&g, CATALOG_NONE, false);
+    gather_importers(&g, owners);
+    memcpy(g.left, owners->owner, sizeof g.left);
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (g.left[slot] != CATALOG_NONE && g.owner_until_ms[slot] != INT64_MAX)
+            gather_one(&g, g.left[slot], false, g.owner_until_ms[slot]);
+    g.abandoned = true;
+    gather_importers(&g, owners);
+}
+
+bool verdict_knows_slots(const struct judge *j, const struct catalog_backup *b)
+{
+    const struct catalog *c = j->catalog;
+
+    if (!b->manifest.cluster || b->partial)
+        return false;
+    for (size_t i = 0; i < c->run_count; i++)
+        if (!c->runs[i].noted && c->histories[c->runs[i].history].owner == j->owner && c->runs[i].run.reached_ms >= b->manifest.time_ms)
+            return false;
+    return true;
+}
+
+/* ---- The verdict ---- */
+
+static void find_state(struct judge *j, const struct question *q, struct sources *out)
+{
+    const struct manifest *m = &q->backup->manifest;
+
+    if (q->node > 0) {
+        find_by_node(j, q, q->node - 1, out);
+    } else if (q->until.time_ms == m->time_ms && q->backup->owner == j->owner && !q->until.before_entry) {
+        for (size_t node = 0; node < m->count; node++)
+            (void)sources_add(out, m, &m->nodes[node]);
+    } else if (verdict_knows_slots(j, q->backup)) {
+        find_by_slots(j, q->backup, &q->until, out);
+    } else {
+        for (size_t node = 0; node < m->count; node++)
+            find_by_node(j, q, node, out);
+    }
+}
+
+static void find_changes(struct judge *j, const struct question *q, struct sources *out)
+{
+    static const struct catalog_backup none;
+    const struct catalog *c = j->catalog;
+    const struct catalog_backup *b = q->backup;
+    const msec_t time_ms = q->until.time_ms;
+    size_t history;
+
+    for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++) {
+        msec_t from_ms = c->histories[r->history].owner == j->owner && time_ms <= r->run.begun_ms ? way_gap_before(c, r) : 0;
+
+        if (from_ms != 0 && from_ms < time_ms)
+            lack_add(j->lacks, LACK_ALL_SLOTS, LACK_GAP, "the archive has a gap");
+    }
+    if (!c->owners[j->owner].cluster) {
+        if (b != NULL && (history = master_at(j, b, 0, time_ms)) != CATALOG_NONE)
+            takeover_check(j, b, 0, history, time_ms);
+    } else if (b == NULL || b->partial) {
+        (void)claims_at(j->claims, &none, time_ms, j->lacks);
+    } else if (verdict_knows_slots(j, b)) {
+        (void)claims_at(j->claims, b, time_ms, j->lacks);
+    } else {
+        find_state(j, q, out);
+    }
+}
+
+bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
+{
+    bool complete[SLOTS];
+
+    memset(out, 0, sizeof *out);
+    j->lacks = &out->lacks;
+    (q->log_only ? find_changes : find_state)(j, q, &out->sources);
+    if (out->lacks.first == LACK_NONE)
+        return true;
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        complete[slot] = out->lacks.of_slot[slot] == LACK_NONE;
+    sources_keep(&out->sources, complete);
+    return false;
+}

@@ -1,0 +1,250 @@
+/*
+ * test_verdict.c - compares the verdict, at every moment of simulated lives (life.h), with what the masters had acknowledged.
+ *
+ * CAIRN_LIVES=N runs more lives of each kind.
+ */
+#include "persistence/timeline/ranges.h"
+#include "persistence/timeline/salvage.h"
+#include "persistence/timeline/way.h"
+#include "tests/unit/persistence/life.h"
+#include "tests/unit/suite.h"
+
+enum { EVENTS = 12, SALVAGE_PERIOD = 16 };
+
+struct trial {
+    uint64_t seed;
+    struct life_options options;
+    struct life *life;
+    struct catalog *catalog;
+    size_t owner;
+    uint64_t complete, lacking;
+};
+
+static void require(struct trial *t, bool holds, const char *what, msec_t time_ms, const char *detail)
+{
+    if (holds)
+        return;
+    fputs(life_story(t->life), stderr);
+    ck_abort_msg("CAIRN_SEED=%" PRIu64 ": at %lld, %s: %s", t->seed, (long long)time_ms, what, detail);
+}
+
+/* ---- A restore ---- */
+
+struct replay {
+    struct way way;
+    bool over;
+    uint64_t data[LIFE_RANGES];
+};
+
+static bool replay_frame(void *context, const struct frame *f)
+{
+    struct replay *r = context;
+
+    r->over = until_excludes(&r->way.source->until, f, f->end);
+    if (r->over)
+        return false;
+    life_apply(f, r->data);
+    r->way.at = f->end;
+    return r->way.at < r->way.limit;
+}
+
+/* Returns the ranges that the sources have, as a mask. */
+static unsigned restore(struct trial *t, const struct sources *sources, uint64_t data[LIFE_RANGES])
+{
+    unsigned restored = 0;
+
+    for (size_t i = 0; i < sources->count; i++) {
+        const struct source *s = &sources->all[i];
+        struct replay r = {.way = way_begin(s), .over = !s->until.wanted};
+        const struct catalog_run *run;
+
+        if (s->node != NULL)
+            life_read_backup(t->life, s->node, r.data);
+        while (!r.over) {
+            ck_assert_int_eq(way_next(&r.way, &run), OK);
+            if (run == NULL)
+                break;
+            ck_assert_int_eq(catalog_frames(t->catalog, run, r.way.at, replay_frame, &r), OK);
+        }
+        for (size_t range = 0; range < LIFE_RANGES; range++)
+            if (!s->cluster || s->slots[range * LIFE_RANGE_SLOTS]) {
+                ck_assert_uint_eq(restored >> range & 1, 0);
+                restored |= 1u << range;
+                data[range] = r.data[range];
+            }
+    }
+    return restored;
+}
+
+/* ---- The checks ---- */
+
+static uint64_t acknowledged(const struct trial *t, msec_t time_ms, size_t range)
+{
+    size_t count;
+    const struct life_moment *moments = life_moments(t->life, &count);
+
+    while (count > 0 && moments[count - 1].time_ms > time_ms)
+        count--;
+    return count > 0 ? moments[count - 1].data[range] : 0;
+}
+
+static void check_salvage(struct trial *t, const struct question *q)
+{
+    uint64_t data[LIFE_RANGES] = {0};
+    struct salvage s;
+
+    ck_assert_int_eq(salvage_find(t->catalog, t->owner, q, &s), OK);
+    ck_assert_uint_eq(restore(t, &s.sources, data), (1u << LIFE_RANGES) - 1);
+    for (size_t range = 0; range < LIFE_RANGES; range++) {
+        msec_t as_of_ms = s.as_of_ms[range * LIFE_RANGE_SLOTS];
+
+        require(t, data[range] == acknowledged(t, as_of_ms, range), "an incomplete restore is wrong", as_of_ms, "it names this moment");
+    }
+    sources_free(&s.sources);
+}
+
+static bool check_moment(struct trial *t, struct judge *judge, const struct life_moment *m)
+{
+    struct question q = {.until = until_time(m->time_ms)};
+    uint64_t data[LIFE_RANGES] = {0};
+    struct verdict v;
+    unsigned restored;
+    bool complete;
+
+    q.backup = sources_backup_before(t->catalog, t->owner, &q.until, 0);
+    require(t, q.backup != NULL, "a restore is refused", m->time_ms, "there is no backup");
+    complete = verdict_at(judge, &q, &v);
+    restored = restore(t, &v.sources, data);
+    for (size_t range = 0; range < LIFE_RANGES; range++) {
+        if (v.lacks.of_slot[range * LIFE_RANGE_SLOTS] == LACK_NONE)
+            require(t, (restored >> range & 1) != 0 && data[range] == m->data[range], "a range is wrong", m->time_ms,
+                    (char[]){(char)('0' + range), '\0'});
+        else if (!t->options.archive_faults)
+            require(t, !m->archived[range], "an archived range is refused", m->time_ms, v.lacks.reason);
+    }
+    sources_free(&v.sources);
+    t->complete += complete;
+    if (!complete && t->lacking++ % SALVAGE_PERIOD == 0)
+        check_salvage(t, &q);
+    return complete;
+}
+
+static bool is_listed(const struct ranges *ranges, msec_t time_ms)
+{
+    for (size_t i = 0; i < ranges->count; i++)
+        if (ranges->all[i].from_ms <= time_ms && time_ms <= ranges->all[i].to_ms)
+            return ranges->all[i].gap == NULL;
+    return false;
+}
+
+/* recovered: the last moment must be complete, and the newest backup must be the latest. */
+static void check_repository(struct trial *t, bool recovered)
+{
+    size_t count;
+    const struct life_moment *moments = life_moments(t->life, &count);
+    const msec_t last_ms = moments[count - 1].time_ms;
+    struct ranges ranges;
+    struct judge *judge;
+
+    ck_assert_int_eq(catalog_read(life_repository(t->life), &t->catalog), OK);
+    ck_assert_msg(catalog_check_whole(t->catalog) == OK, "%s", err_text());
+    t->owner = t->catalog->backups[0].owner;
+    judge = judge_new(t->catalog, t->owner);
+    ranges_find(t->catalog, t->owner, &ranges);
+    for (const struct life_moment *m = moments; m < moments + count; m++)
+        require(t, check_moment(t, judge, m) == is_listed(&ranges, m->time_ms), "the list is wrong", m->time_ms, "a restore differs");
+    if (recovered) {
+        require(t, t->catalog->owners[t->owner].newest == &t->catalog->backups[t->catalog->backup_count - 1], "a backup has not helped",
+                last_ms, "it is not the latest");
+        require(t, is_listed(&ranges, last_ms) && ranges_check_present(t->catalog, t->owner, &(bool){false}) == OK,
+                "a backup has not helped", last_ms, "the gap stays");
+    }
+    ranges_free(&ranges);
+    judge_free(judge);
+    catalog_free(t->catalog);
+}
+
+/* Each life is judged by the repository that it has half way, and by the one at its end. */
+static void check_lives(struct life_options options, uint64_t lives)
+{
+    const char *wanted = getenv("CAIRN_LIVES");
+    struct trial t = {.seed = suite_seed(1), .options = options};
+
+    for (lives = wanted != NULL ? strtoull(wanted, NULL, 10) : lives; lives > 0; lives--, t.seed++) {
+        t.life = life_new(t.seed, options);
+        for (int event = 1; event <= EVENTS; event++) {
+            life_go_on(t.life);
+            if (event == EVENTS / 2)
+                check_repository(&t, false);
+        }
+        life_recover(t.life);
+        check_repository(&t, true);
+        life_free(t.life);
+    }
+    printf("%" PRIu64 " complete moments, %" PRIu64 " incomplete ones\n", t.complete, t.lacking);
+    ck_assert(t.complete > 0 && t.lacking > 0);
+}
+
+START_TEST(verdict__is_exact_for_a_cluster_whose_masters_all_archive)
+{
+    check_lives((struct life_options){.archive_faults = false}, 8);
+}
+END_TEST
+
+START_TEST(verdict__is_never_wrong_for_a_cluster_whose_archive_fails)
+{
+    check_lives((struct life_options){.archive_faults = true}, 16);
+}
+END_TEST
+
+START_TEST(verdict__is_exact_for_a_cluster_with_a_repository_for_each_region)
+{
+    check_lives((struct life_options){.one_region = true}, 12);
+}
+END_TEST
+
+START_TEST(verdict__is_exact_for_a_repository_of_version_0_8)
+{
+    check_lives((struct life_options){.version_0_8 = true}, 6);
+}
+END_TEST
+
+START_TEST(verdict__is_exact_for_a_regional_repository_of_version_0_8)
+{
+    check_lives((struct life_options){.version_0_8 = true, .one_region = true}, 8);
+}
+END_TEST
+
+START_TEST(verdict__is_exact_for_a_group_whose_masters_all_archive)
+{
+    check_lives((struct life_options){.group = true}, 50);
+}
+END_TEST
+
+START_TEST(verdict__is_never_wrong_for_a_group_whose_archive_fails)
+{
+    check_lives((struct life_options){.group = true, .archive_faults = true}, 50);
+}
+END_TEST
+
+START_TEST(verdict__is_exact_for_a_group_with_a_repository_for_each_region)
+{
+    check_lives((struct life_options){.group = true, .one_region = true}, 50);
+}
+END_TEST
+
+int main(void)
+{
+    TCase *tests = tcase_create("all");
+
+    tcase_set_timeout(tests, 900);
+    tcase_add_test(tests, verdict__is_exact_for_a_cluster_whose_masters_all_archive);
+    tcase_add_test(tests, verdict__is_never_wrong_for_a_cluster_whose_archive_fails);
+    tcase_add_test(tests, verdict__is_exact_for_a_cluster_with_a_repository_for_each_region);
+    tcase_add_test(tests, verdict__is_exact_for_a_repository_of_version_0_8);
+    tcase_add_test(tests, verdict__is_exact_for_a_regional_repository_of_version_0_8);
+    tcase_add_test(tests, verdict__is_exact_for_a_group_whose_masters_all_archive);
+    tcase_add_test(tests, verdict__is_never_wrong_for_a_group_whose_archive_fails);
+    tcase_add_test(tests, verdict__is_exact_for_a_group_with_a_repository_for_each_region);
+    return suite_run("verdict", tests);
+}
