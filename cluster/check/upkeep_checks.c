@@ -24,7 +24,7 @@ void check_archive(struct inspection *in, const struct inspected *n)
     static const struct advice failing = {FINDING_WARNING, "Make the repository reachable and writable. The node retries by itself."};
     static const struct advice late = {FINDING_WARNING,
                                        "Check that the node reaches the other nodes, and that the repository keeps up with its writes."};
-    static const struct advice gap = {FINDING_WARNING, "Take a new backup with `cairn-snapshot backup`."};
+    static const struct advice gap = {FINDING_WARNING, "Remove the cause, and take a new backup with `cairn-snapshot backup`."};
     const uint64_t lag_s = info_text_number(n->info, "archive_lag_seconds");
 
     if (n->seen->row.is_witness)
@@ -36,6 +36,12 @@ void check_archive(struct inspection *in, const struct inspected *n)
         inspection_report(in, n, failing, "The log cannot be archived: %s", FIELD_TEXT(n, "archive_last_error"));
     else if (lag_s > ARCHIVE_LAG_MAX_S + info_text_number(n->info, "archive_interval_seconds"))
         inspection_report(in, n, late, "The archive is %s behind.", DURATION_TEXT(lag_s));
+    if (info_text_is(n->info, "archive_restorable", "0"))
+        inspection_report(in, n, gap, "The archive has a gap, so the latest writes cannot be restored: %s.",
+                          FIELD_TEXT(n, "archive_restore_problem"));
+    if (info_text_is(n->info, "archive_restorable", "0") || info_text_is(n->info, "archive_restorable", "1"))
+        return;
+    /* Earlier versions have no verdict, and later ones need a moment for it. */
     if (info_text_number(n->info, "archive_gaps") > 0 && inspection_require(in, n, "archive_last_gap_time") &&
         info_text_number(n->info, "archive_last_gap_time") >= in->saved_s)
         inspection_report(in, n, gap, "The archive has a gap after the newest backup, so later moments cannot be restored.");

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/progress.h"
 #include "cluster/region/promotion.h"
+#include "cluster/report.h"
 #include "engine/set/set.h"
 #include "persistence/state_file.h"
 #include "server/client/fence.h"
@@ -102,9 +103,13 @@ void cluster_obey_subscribers(struct cluster_service *s)
 
 void cluster_obey_contact(struct cluster_service *s)
 {
-    if (node_snapshots(s->node) != NULL)
-        slot_record_contact(snapshots_slot_record(node_snapshots(s->node)), cluster_is_unheard(s->core),
-                            config_int(node_config(s->node), "cluster-node-timeout"));
+    struct slot_record *record;
+
+    if (node_snapshots(s->node) == NULL)
+        return;
+    record = snapshots_slot_record(node_snapshots(s->node));
+    slot_record_contact(record, cluster_is_unheard(s->core), config_int(node_config(s->node), "cluster-node-timeout"));
+    slot_record_standby(record, region_status(s->core).standby_nodes, report_reachable_standby_nodes(s->core));
 }
 
 /* A restore needs to know which slots this node had at any moment. */
@@ -303,6 +308,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         cluster_holdings_mark(s);
         break;
     case CLUSTER_OFFSET_WANTED: /* the report before the next event has it; an in-sync replica is there before it is told */
+        repl_link_expect_handover(s->repl, a->offset);
         break;
     case CLUSTER_SYNC:
         s->promise_rose = s->promise_rose || a->view->promise > s->promise;

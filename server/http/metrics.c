@@ -122,6 +122,7 @@ const struct metric metrics_own[] = {
     G("archive_lag_seconds", "archive_lag_seconds", 1, "Time by which the log archive lags behind, or -1 if this node does not archive."),
     G("archive_lag_bytes", "archive_lag_bytes", 1, "Amount of log that has not been archived yet."),
     C("archive_gaps", "archive_gaps", 1, "Gaps in the log archive."),
+    G("archive_restorable", "archive_restorable", 1, "1 if the latest archived writes can be restored, 0 if not, and -1 if not known."),
     G("backup_saved_timestamp_seconds", "backup_saved_time", 1,
       "Unix time of the newest backup, or 0 if none was reported."),
     G("backup_verified_timestamp_seconds", "backup_verified_time", 1,

@@ -78,3 +78,8 @@ enum err archive_place_find(struct archive_place *p, const char *path, const cha
     buf_free(&mark);
     return e;
 }
+
+struct stored archive_place_stored(const struct archive_place *p, const char *path)
+{
+    return (struct stored){.path = path, .vfs = p->vfs, .bare = p->medium, .key = p->vfs != p->medium ? &p->key : NULL};
+}

@@ -5,6 +5,7 @@
 #define CAIRN_SERVER_SNAPSHOT_ARCHIVE_PLACE_H
 
 #include "persistence/encrypted/key.h"
+#include "persistence/timeline/stored.h"
 #include "persistence/vfs.h"
 
 #include <stdatomic.h>
@@ -26,5 +27,8 @@ void archive_place_fini(struct archive_place *p);
 
 /* Before each round. Fails unless `path` is a repository whose key is in `key_file`; "" for none. It never creates a repository. */
 enum err archive_place_find(struct archive_place *p, const char *path, const char *key_file) WARN_UNUSED;
+
+/* The repository that archive_place_find has just found at `path`. */
+struct stored archive_place_stored(const struct archive_place *p, const char *path);
 
 #endif

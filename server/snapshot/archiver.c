@@ -41,6 +41,7 @@ static void rest(struct archiver *a)
 {
     a->run.replid[0] = a->saved_run.replid[0] = '\0';
     a->tried_ms = 0;
+    archive_audit_rest(a->audit);
     pthread_mutex_lock(&a->lock);
     archive_hold_forget(&a->hold);
     a->began_ms = a->reached_ms = 0;
@@ -165,8 +166,10 @@ static enum err find_repository(struct archiver *a, const char *path)
     enum err e = archive_place_find(&a->place, path, config_string(node_config(a->node), "archive-key-file", &key_file));
 
     buf_free(&key_file);
-    if (a->place.changed)
+    if (a->place.changed) {
         a->run.replid[0] = a->saved_run.replid[0] = '\0';
+        archive_audit_rest(a->audit);
+    }
     a->place.changed = false;
     return e;
 }
@@ -242,6 +245,9 @@ static enum err round_run(struct archiver *a, const char *path)
     pthread_mutex_lock(&a->lock);
     a->reached_ms = a->run.reached_ms;
     pthread_mutex_unlock(&a->lock);
+    if (is_master(a) && !atomic_load(&a->finishing))
+        archive_audit_round(a->audit, a->has_news);
+    a->has_news = false;
     return OK;
 }
 
@@ -356,10 +362,10 @@ static void section(void *context, struct buf *out)
     buf_append_format(out, "archive_enabled:%d\r\narchive_lag_seconds:%lld\r\narchive_lag_bytes:%" PRIu64 "\r\n", on,
                       on && since_ms > 0 ? (long long)(clock_ms(CLOCK_REALTIME) - since_ms) / 1000 : -1,
                       on && since_ms > 0 ? log_after(a, a->saved) : 0);
-    buf_append_format(out, "archive_gaps:%" PRIu64 "\r\narchive_last_error:%s\r\n", a->gaps, a->error);
+    buf_append_format(out, "archive_last_error:%s\r\n", a->error);
     buf_append_format(out, "archive_settings_pending:%d\r\n", on && atomic_load(&a->settings_changed) != atomic_load(&a->settings_tried));
-    buf_append_format(out, "archive_last_gap_time:%lld\r\n", (long long)a->last_gap_ms / 1000);
     pthread_mutex_unlock(&a->lock);
+    archive_audit_info(a->audit, out);
     buf_append_format(out, "archive_interval_seconds:%lld\r\n", (long long)config_int(node_config(a->node), "archive-interval"));
 }
 
@@ -401,6 +407,7 @@ struct archiver *archiver_new(struct node *n)
     memcpy(a->start_replid, h.replid, sizeof a->start_replid);
     a->start_tail = wal_tail(node_wal(n));
     a->node = n;
+    a->audit = archive_audit_new(n);
     archive_place_init(&a->place, &a->thread.stopping);
     pthread_mutex_init(&a->lock, NULL);
     thread_cond_init(&a->on_finished);
@@ -439,6 +446,7 @@ void archiver_free(struct archiver *a)
     if (a == NULL)
         return;
     background_stop(&a->thread);
+    archive_audit_free(a->audit);
     /* The hold ends with the log. If it were released here, the rest of the shutdown could delete what the next start has to archive. */
     archive_place_fini(&a->place);
     archive_notes_free(&a->notes);

@@ -8,6 +8,7 @@
 #include "persistence/archive_notes.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
+#include "server/snapshot/archive_audit.h"
 #include "server/snapshot/archive_hold.h"
 #include "server/snapshot/archive_place.h"
 #include "server/snapshot/slot_record.h"
@@ -21,12 +22,14 @@ enum { ERROR_BYTES = 256 };
 struct archiver {
     struct node *node;
     struct background thread;
+    struct archive_audit *audit;
     /* The thread's own */
     struct archive_place place;
     struct archive_run run;     /* replid "": none */
     uint32_t generation;        /* of the log that it continues */
     struct archive_notes notes; /* of the run */
     bool notes_saved;
+    bool has_news; /* for the audit: the run or its notes have changed since the last complete round */
     struct archive_run saved_run;            /* the text that this repository had last; replid "": none */
     char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */
     char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
@@ -46,8 +49,6 @@ struct archiver {
     lsn_t saved;       /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */
     msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
     msec_t reached_ms; /* unix time; 0: nothing archived yet */
-    uint64_t gaps;
-    msec_t last_gap_ms;      /* a Unix time */
     char error[ERROR_BYTES]; /* of the last try; "": it worked */
 };
 

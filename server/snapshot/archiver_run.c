@@ -95,10 +95,7 @@ static void begin(struct archiver *a, const struct archive_run *runs, size_t cou
 static void note_gap(struct archiver *a, lsn_t from, lsn_t to)
 {
     log_event(LOG_WARNING, "archive_gap from=%" PRIu64 " to=%" PRIu64 ": take a backup", from, to);
-    pthread_mutex_lock(&a->lock);
-    a->gaps++;
-    a->last_gap_ms = clock_ms(CLOCK_REALTIME);
-    pthread_mutex_unlock(&a->lock);
+    archive_audit_count_gap(a->audit);
 }
 
 /* ---- The run's notes ---- */
@@ -138,11 +135,18 @@ static enum err notes_open(struct archiver *a, const struct archive_run *run)
 static void generation_add(struct archiver *a)
 {
     struct archive_generation generation = slot_record_generation(record_of(a));
+    msec_t removed_ms = slot_record_standby_removed_ms(record_of(a));
 
-    if (generation.number <= a->notes.generation.number || a->notes.stepped_down || node_is_replica(a->node))
+    if (a->notes.stepped_down || node_is_replica(a->node))
         return;
-    a->notes.generation = generation;
-    a->notes_saved = false;
+    if (generation.number > a->notes.generation.number) {
+        a->notes.generation = (struct archive_generation){.number = generation.number, .since_ms = generation.since_ms};
+        a->notes_saved = false;
+    }
+    if (removed_ms > a->notes.generation.confirmed_ms) {
+        a->notes.generation.confirmed_ms = removed_ms;
+        a->notes_saved = false;
+    }
 }
 
 enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
@@ -158,6 +162,7 @@ enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
     if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms))
         a->notes_saved = false;
     generation_add(a);
+    a->has_news |= !a->notes_saved;
     if (!a->notes_saved)
         TRY(archive_notes_save(a->place.vfs, a->place.dir, run, &a->notes));
     a->notes_saved = true;
@@ -280,6 +285,7 @@ enum err archiver_take_run(struct archiver *a, const struct history *h)
     TRY(notes_open(a, &run));
     a->start_replid[0] = '\0';
     a->run = run;
+    a->has_news = true;
     a->generation = h->generation;
     return OK;
 }

@@ -18,6 +18,7 @@
 
 enum { PENDING_MAX = ARCHIVE_CHANGES_MAX / 4 };
 enum { CATCH_UP_MS = 2000 }; /* the time that a process needs after a stall to hear of a failover */
+enum { CLOCKS_APART_MS_MAX = 60000 };
 
 struct slot_record {
     void (*wake)(void *context); /* set once; NULL: there is no archiver */
@@ -26,6 +27,9 @@ struct slot_record {
     char node[ARCHIVE_NODE_ID_BYTES + 1];
     struct buf peers;
     struct archive_generation generation;
+    bool has_standby, is_first_master;
+    msec_t standby_removed_ms;
+    msec_t standby_reached_ms; /* since when every standby node has been reachable; 0: one is not */
     uint8_t base[SLOTS], now[SLOTS];
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
@@ -130,6 +134,8 @@ void slot_record_contact(struct slot_record *r, bool unheard, msec_t stall_ms)
     (void)doubt_update(r, now_ms);
     r->news |= r->replaceable && r->unheard && !unheard;
     r->unheard = unheard;
+    if (now_ms - r->ticked_ms > r->stall_ms) /* what it knows of the standby is outdated */
+        r->standby_reached_ms = 0;
     r->ticked_ms = now_ms;
     r->stall_ms = stall_ms > CATCH_UP_MS ? stall_ms : CATCH_UP_MS;
     pthread_mutex_unlock(&r->lock);
@@ -170,9 +176,12 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
 {
     struct archive_change when = {.epoch = epoch};
     uint8_t states[SLOTS], any = 0;
+    unsigned lowest = 0;
     size_t before;
     bool emptied;
 
+    while (lowest + 1 < SLOTS && map->owner[lowest] == ROUTING_NOBODY)
+        lowest++;
     for (unsigned slot = 0; slot < SLOTS; slot++)
         any |= states[slot] = state_of(map, slot);
     pthread_mutex_lock(&r->lock);
@@ -199,6 +208,7 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     r->news |= r->pending.count > before;
     emptied = r->has_slots && any == 0;
     r->has_slots = any != 0;
+    r->is_first_master = map->owner[lowest] == map->myself;
     r->has_open = memchr(states, ARCHIVE_SLOT_MIGRATING, SLOTS) != NULL || memchr(states, ARCHIVE_SLOT_IMPORTING, SLOTS) != NULL;
     pthread_mutex_unlock(&r->lock);
     if (emptied)
@@ -210,6 +220,7 @@ void slot_record_set_generation(struct slot_record *r, uint64_t number)
     pthread_mutex_lock(&r->lock);
     if (number != r->generation.number) {
         r->generation = (struct archive_generation){.number = number, .since_ms = vfs_posix()->now_ms(vfs_posix()->context)};
+        r->standby_removed_ms = r->standby_reached_ms = 0;
         r->news = true;
     }
     pthread_mutex_unlock(&r->lock);
@@ -223,6 +234,51 @@ struct archive_generation slot_record_generation(struct slot_record *r)
     generation = r->generation;
     pthread_mutex_unlock(&r->lock);
     return generation;
+}
+
+/* A promoted node either seems to be down or ends this generation. Noticing that it is down takes up to two node timeouts. */
+void slot_record_standby(struct slot_record *r, unsigned nodes, unsigned reachable)
+{
+    const msec_t now_ms = clock_ms(CLOCK_REALTIME);
+    msec_t sure_ms;
+
+    pthread_mutex_lock(&r->lock);
+    sure_ms = now_ms - 2 * r->stall_ms - CLOCKS_APART_MS_MAX;
+    if (r->has_standby && nodes == 0 && r->generation.number != 0) {
+        r->standby_removed_ms = now_ms;
+        r->news = true;
+    }
+    r->has_standby = nodes > 0;
+    if (reachable < nodes || r->unheard)
+        r->standby_reached_ms = 0;
+    else if (r->standby_reached_ms == 0)
+        r->standby_reached_ms = now_ms;
+    r->generation.confirmed_ms = r->standby_removed_ms;
+    if (nodes == 0 && !r->unheard)
+        r->generation.confirmed_ms = now_ms;
+    else if (r->standby_reached_ms != 0 && sure_ms > r->standby_reached_ms && sure_ms > r->standby_removed_ms)
+        r->generation.confirmed_ms = sure_ms;
+    pthread_mutex_unlock(&r->lock);
+}
+
+msec_t slot_record_standby_removed_ms(struct slot_record *r)
+{
+    msec_t removed_ms;
+
+    pthread_mutex_lock(&r->lock);
+    removed_ms = r->standby_removed_ms;
+    pthread_mutex_unlock(&r->lock);
+    return removed_ms;
+}
+
+bool slot_record_is_first_master(struct slot_record *r)
+{
+    bool is_first;
+
+    pthread_mutex_lock(&r->lock);
+    is_first = r->is_first_master || r->node[0] == '\0';
+    pthread_mutex_unlock(&r->lock);
+    return is_first;
 }
 
 void slot_record_hurry(struct slot_record *r)

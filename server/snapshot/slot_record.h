@@ -22,6 +22,15 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
 void slot_record_set_generation(struct slot_record *r, uint64_t number);
 struct archive_generation slot_record_generation(struct slot_record *r);
 
+/* Reports the nodes of the standby region at each tick, after slot_record_contact. They decide when the generation is confirmed. */
+void slot_record_standby(struct slot_record *r, unsigned nodes, unsigned reachable);
+
+/* When the last standby node was removed in this generation; 0: this process has not seen that. */
+msec_t slot_record_standby_removed_ms(struct slot_record *r);
+
+/* Whether this node is the master of the lowest assigned slot, or is not in a cluster. */
+bool slot_record_is_first_master(struct slot_record *r);
+
 /*
  * Asks for a round of the archiver now. A master that gives away its last slot becomes a replica and throws its log away, so whatever it
  * has not archived by then is lost to point-in-time recovery. Any thread, without locks of the log.

@@ -220,6 +220,8 @@ static enum err write_settings(struct node *n, const char *dir)
     if (generation.number != 0)
         snprintf(text + strlen(text), sizeof text - strlen(text), "generation %" PRIu64 "\ngeneration-since %lld\n", generation.number,
                  (long long)generation.since_ms);
+    if (generation.confirmed_ms != 0)
+        snprintf(text + strlen(text), sizeof text - strlen(text), "generation-confirmed %lld\n", (long long)generation.confirmed_ms);
     return atomic_file_write(vfs_posix(), dir, "settings", slice_str(text));
 }
 

@@ -60,6 +60,7 @@ static const struct selection {
     {"backup", "archive_failed ", NULL, NULL},
     {"backup", "archive_works_again ", NULL, NULL},
     {"backup", "archive_gap ", NULL, NULL},
+    {"backup", "archive_not_restorable ", NULL, NULL},
     {"health", "health_changed ", NULL, " waiting_for="},
     {"health", "health_fenced=", NULL, ":"},
     {"disk", "log_space_low=", NULL, " dir="},

@@ -187,6 +187,14 @@ groups:
           summary: "The archive of {{ $labels.instance }} has a gap: later moments cannot be restored until the next backup"
           runbook: docs/monitoring.md#cairnarchivegap
 
+      - alert: CairnArchiveNotRestorable
+        expr: cairn_archive_restorable == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The latest writes cannot be restored from the repository of {{ $labels.instance }}"
+          runbook: docs/monitoring.md#cairnarchivenotrestorable
+
       - alert: CairnMasterWithoutReplica
         expr: >
           cairn_replicas_connected == 0

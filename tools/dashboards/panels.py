@@ -176,9 +176,11 @@ CLUSTER = [
                                                              f"cairn_archive_gaps_total{{{C}}}))"},
               "After a gap, point-in-time recovery needs a new backup.", "stat", width=6, colours=ZERO_IS_GOOD),
         Panel("Archive lag by master", "s", {"{{instance}}": f"cairn_archive_lag_seconds{{{C}}} >= 0"},
-              "Normally below archive-interval. Empty without archive-repository.", width=12),
+              "Normally below archive-interval. Empty without archive-repository.", width=9),
         Panel("Log not archived yet", "bytes", {"{{instance}}": f"cairn_archive_lag_bytes{{{C}}}"},
-              "At archive-lag-max the node gives up this part of the log, and the archive has a gap.", width=12),
+              "At archive-lag-max the node gives up this part of the log, and the archive has a gap.", width=9),
+        Panel("Masters that cannot be restored", "short", {"": f"sum(cairn_archive_restorable{{{C}}} == bool 0)"},
+              "They have found that a restore of the latest writes would fail. INFO archive has the reason.", width=6),
     ]),
     Row("Changes", [
         Panel("Failovers", "short", {"{{instance}}": f"increase(cairn_cluster_failovers_total{{{C}}}[5m])"},

@@ -50,6 +50,7 @@ const SENTENCES = [
     [/^snapshot_failed .*error="?([^"]*).*/, "A backup failed: $1", "bad"],
     [/^archive_failed error="?([^"]*).*/, "The log cannot be archived: $1", "bad"],
     [/^archive_works_again .*/, "The log is being archived again.", "good"],
+    [/^archive_not_restorable reason="?([^"]*).*/, "The latest writes cannot be restored: $1", "bad"],
     [/^archive_gap .*/, "The archived log has a gap. Take a backup.", "bad"],
     [/^health_changed status=ok/, "The node is healthy again.", "good"],
     [/^health_changed status=(.*)/, "The node is sick: $1.", "bad"],

@@ -77,7 +77,8 @@ function since(n, field) {
 
 function drawBackups() {
     const rows = cluster.nodes.filter((n) => cluster.master(n.shard) === n || figure(n, "rdb_saves") > 0).map((n) => {
-        const error = n.info.get("archive_last_error") ?? "", lag = figure(n, "archive_lag_seconds");
+        const error = n.info.get("archive_last_error") || n.info.get("archive_restore_problem") || "";
+        const lag = figure(n, "archive_lag_seconds");
         if (!hasReported(n))
             return [n.address, unknown(), unknown(), unknown(), unknown()];
         return [n.address, figure(n, "backups_running") > 0 ? "running" : since(n, "backup_saved_time"), since(n, "backup_verified_time"),

@@ -65,6 +65,7 @@ def _() -> None:
         expect("CairnArchiveMissing", series, {2: False, 10: fires, 25: False})
     expect("CairnArchiveMissing", {"cairn_archive_enabled": "1x20 0x20"}, {10: False, 30: True})
     expect("CairnArchiveGap", {"cairn_archive_gaps_total": "0x20 1x90"}, {19: False, 23: True, 100: False})
+    expect("CairnArchiveNotRestorable", {"cairn_archive_restorable": "-1x20 0x90 1x20"}, {19: False, 30: True, 100: True, 120: False})
 
 
 @test("the alerts about a replica group tell a group without a master from one that misses a node")

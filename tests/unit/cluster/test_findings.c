@@ -81,6 +81,8 @@ static const struct scene scenes[] = {
     {"archive_lag_seconds:1200", "", "The archive is 20 minutes behind."},
     {"archive_lag_seconds:1200\r\narchive_interval_seconds:3600", "archive_lag_seconds:-1", "no findings"},
     {"archive_gaps:1", "", "UNKNOWN archive"},
+    {"archive_gaps:1\r\narchive_restorable:1", "", "no findings"},
+    {"archive_restorable:0\r\narchive_restore_problem:no log", "", "cannot be restored: no log."},
     {"archive_last_error:\033[2J", "", "cannot be archived: ?[2J"},
     {"backup_saved_time:0", "", "no findings"},
     {"backup_saved_time:0\r\nuptime_in_seconds:200000", "", "this one has none"},

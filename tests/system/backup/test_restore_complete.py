@@ -1,0 +1,226 @@
+"""A restore gives what was acknowledged at its moment, or says what it lacks. The masters report the same verdict."""
+import json
+import re
+import time
+from typing import Any
+
+from harness import moving
+from harness.cluster import Cluster
+from harness.in_sync import ask
+from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
+from harness.replicas import follow, wait_caught_up
+from harness.restoring import now, restored_content
+from harness.runner import equal, test, true
+from harness.server import Server, must, temporary_folder, wait_until
+from harness.snapshots import Repository, archived, archiving
+
+
+def write(r: Regions, key: str) -> None:
+    wait_until(lambda: any(ask(node, "SET", key, 1) == "OK" for node in r.masters()), 60, f"a master takes {key}")
+
+
+def wait_archived(r: Regions) -> None:
+    """The log of a master with a standby never rests, so only the time tells what is archived."""
+    began = time.time()
+    for node in r.masters():
+        wait_until(lambda: time.time() - began - 1 >= int(node.info("archive")["archive_lag_seconds"]) >= 0, 60, "a round", 0.2)
+
+
+def keys(repository: Repository, *options: str) -> str:
+    return b" ".join(sorted(restored_content(repository, *options))).decode()
+
+
+def refused(repository: Repository, reason: str, *options: str) -> None:
+    text = repository.run("export", *options, "latest", temporary_folder() + "/dump.rdb", status=1)
+    true(reason in text and "--allow-incomplete" in text, text)
+
+
+def wait_restorable(node: Server, value: str) -> None:
+    wait_until(lambda: node.info("archive")["archive_restorable"] == value, 60, f"archive_restorable is {value}")
+
+
+def stop_standby(r: Regions) -> None:
+    r.wait_caught_up()
+    for node in r.standby:
+        equal(node.stop(), 0)
+
+
+def lose_active_region(r: Regions) -> None:
+    r.kill(r.active)
+    r.start(r.standby)
+    r.promote()
+    r.settle()
+
+
+def discard_promotion(r: Regions, repository: Repository) -> None:
+    """The regions run in turns and so do not meet, as if their link were cut."""
+    write(r, "old")
+    repository.backup(r.east[0])
+    stop_standby(r)
+    lose_active_region(r)
+    write(r, "test")
+    repository.backup(r.west[0])
+    wait_archived(r)
+    r.kill(r.west)
+    r.exchange_roles()
+    r.start(r.east)
+    r.settle()
+    write(r, "during")
+    during = now()
+    wait_archived(r)
+    wait_restorable(r.masters()[0], "0")
+    equal(keys(repository, "--until=latest", "--ignore-generation=2"), "during old")
+
+    done = r.east[0].tool("remove", r.east[0].address, "--region", "west")
+    equal(done.returncode, 0, done.stdout + done.stderr)
+    write(r, "new")
+    wait_archived(r)
+    equal(keys(repository, "--until=latest"), "during new old")
+    equal(keys(repository, f"--until={during}"), "during old")
+    wait_restorable(r.masters()[0], "1")
+    repository.backup(r.east[0])
+    discarded, = (o["id"] for o in json.loads(repository.run("list", "--json"))["owners"] if o["origin"] == "discarded")
+    repository.run("prune", "--keep-last=1")
+    equal([keys(repository), keys(repository, f"--owner={discarded}")], ["during new old", "old test"])
+    repository.run("prune", "--all", f"--owner={discarded}")
+    repository.run("verify", "--report", f"--port={r.east[0].port}")
+
+
+@test("the backups and the archive of a cluster count again once it has removed a standby that was promoted for a test", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=2, **options) as r:
+        discard_promotion(r, repository)
+
+
+@test("the backups and the archive of a group count again once it has removed a standby that was promoted for a test", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(witnesses=1, **options) as r:
+        discard_promotion(r, repository)
+
+
+@test("a moment between the end of a lost region's archive and the promotion is restored only with --allow-incomplete", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, **options) as r:
+        repository.backup(r.east[0])
+        stop_standby(r)
+        write(r, "archived")
+        wait_archived(r)
+        must(r.east[0], "CONFIG", "SET", "archive-repository", "")
+        wait_until(lambda: r.east[0].info("archive")["archive_restorable"] == "-1", 60, "the archiver rests")
+        write(r, "lost")
+        moment = now()
+        lose_active_region(r)
+        wait_archived(r)
+    refused(repository, "may not have received", f"--until={moment}")
+    equal(keys(repository, f"--until={moment}", "--allow-incomplete"), "archived")
+    for command in ("list", "log", "verify"):
+        true("may not have received" in (text := repository.run(command)), text)
+
+
+@test("a promoted replica that was cut off does not stand in for the last moments of its master")
+def _() -> None:
+    repository = Repository()
+    with Server() as old, Server(**archiving(repository)) as new:
+        follow(new, old)
+        repository.backup(old)
+        must(old, "SET", "a", 1)
+        received = now()
+        must(old, "SET", "b", 1)
+        wait_caught_up(new, old)
+        new.stop()
+        must(old, "SET", "lost", 1)
+        moment = now()
+        old.kill()
+        must(new.start(), "REPLICAOF", "NO", "ONE")
+        archived(new)
+    equal(keys(repository, f"--until={received}"), "a")
+    refused(repository, "may not have received", f"--until={moment}")
+
+
+def move_slot(r: RegionCluster, key: str, target: RegionNode) -> None:
+    source = r.owner_of(key)
+    must(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(key), slot_of(key), "NODE", target.id)
+    equal(moving.finished(source)["state"], "success")
+    wait_until(lambda: r.owner_of(key) is target and must(source, "CLUSTER", "COUNTKEYSINSLOT", slot_of(key)) == 0, 60, "the slot has left")
+
+
+@test("a region's own repository refuses a moment at which the other region had moved a slot, although it has moved back", seconds=240)
+def _() -> None:
+    repository, r = Repository(), RegionCluster(shards=2)
+    for node in r.east:
+        node.options.update(archiving(repository))
+    with r:
+        repository.backup(r.east[0])
+        write(r, "a")
+        wait_archived(r)
+        r.switchover()
+        r.settle()
+        home, away = r.owner_of("a"), r.owner_of("b")
+        move_slot(r, "a", away)
+        moment = now()
+        move_slot(r, "a", home)
+        write(r, "b")
+        r.wait_caught_up()
+        r.switchover()
+        r.settle()
+        wait_archived(r)
+    refused(repository, "may have moved", f"--until={moment}")
+    equal([keys(repository, f"--until={moment}", "--allow-incomplete"), keys(repository, "--until=latest")], ["a", "a b"])
+
+
+@test("a master reports the gap that a predecessor without an archive has left, also after a restart, until there is a backup", seconds=240)
+def _() -> None:
+    repository, r = Repository(), RegionCluster(shards=1)
+    east = r.east[0]
+    east.options.update(archiving(repository))
+    with r:
+        repository.backup(east)
+        stop_standby(r)
+        write(r, "undone")
+        wait_archived(r)
+        lose_active_region(r)
+        write(r, "new")
+        r.start(r.east)
+        r.wait_caught_up()
+        r.switchover()
+        for _ in range(2):
+            wait_restorable(east, "0")
+            equal(east.info("archive")["archive_gaps"], "1")
+            true("cannot be restored" in (text := east.tool("check", east.address).stdout), text)
+            east.restart(kill=True)
+            r.settle()
+        refused(repository, "has a gap", "--until=latest")
+        true("status:gap" in repository.run("verify", status=1), "verify agrees")
+        repository.backup(east)
+        wait_restorable(east, "1")
+        equal(keys(repository, "--until=latest"), "new")
+
+
+@test("--allow-incomplete restores the complete slots to the moment and the others to the backup, as keys and as data folders")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3) as cluster:
+        first, second = cluster.owner_of("b"), cluster.owner_of("c")
+        must(first, "SET", "b", 1)
+        repository.backup(first)
+        others = [node for node in cluster.nodes if node is not first]
+        for node in others:
+            must(node, "CONFIG", "SET", "archive-repository", repository.path, "archive-interval", 1)
+        must(first, "SET", "{b}lost", 1)
+        must(second, "SET", "c", 1)
+        until = f"--until={now()}"
+        archived(*others)
+    refused(repository, "without any writes to slots 0-546", until)
+    for option in (until, "--until=latest", "--until=all"):
+        equal(keys(repository, option, "--allow-incomplete"), "b c", option)
+    text = repository.run("restore", until, "--allow-incomplete", "--nodes=127.0.0.1:1,127.0.0.1:2,127.0.0.1:3", "latest",
+                          folder := temporary_folder())
+    equal(len(re.findall("^incomplete:", text, re.M)), 1, text)
+    for port, wanted in ((1, [b"b"]), (2, [b"c"])):
+        node = Server()
+        node.folder = f"{folder}/127.0.0.1-{port}"
+        with node:
+            equal(must(node, "KEYS", "*"), wanted)
