@@ -1,8 +1,8 @@
-# An image of one node: docker build -t cairn:0.8.1 . (or with the address of a git repository in place of the dot)
+# An image of one node: docker build -t cairn:0.9.0 . (or with the address of a git repository in place of the dot)
 #
-#     docker run -p 6379:6379 -v cairn:/data cairn:0.8.1              directives may follow: --appendfsync always
-#     docker run -v ./node.conf:/etc/cairn/node.conf cairn:0.8.1 /etc/cairn/node.conf
-#     docker run --rm -it cairn:0.8.1 redis-cli -h ...
+#     docker run -p 6379:6379 -v cairn:/data cairn:0.9.0              directives may follow: --appendfsync always
+#     docker run -v ./node.conf:/etc/cairn/node.conf cairn:0.9.0 /etc/cairn/node.conf
+#     docker run --rm -it cairn:0.9.0 redis-cli -h ...
 #
 # Clusters: tools/deploy/compose, and docs/kubernetes.md.
 FROM debian:bookworm-slim AS build

@@ -6,6 +6,6 @@
 #ifndef CAIRN_BASE_VERSION_H
 #define CAIRN_BASE_VERSION_H
 
-#define CAIRN_VERSION "0.8.1"
+#define CAIRN_VERSION "0.9.0"
 
 #endif

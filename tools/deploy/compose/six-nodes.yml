@@ -7,7 +7,7 @@
 # addresses below. `create` makes the cluster once.
 # Only node0 builds the image, if it is not there yet; the other services use it, and none looks for it in a registry.
 x-node: &node
-  image: &image cairn:0.8.1
+  image: &image cairn:0.9.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s

@@ -2,7 +2,7 @@
 #
 # This file is for a trial. The Helm chart adds passwords, TLS, zones, backups and scaling: see docs/kubernetes.md.
 #
-# No registry has the image. Build it (docker build -t cairn:0.8.1 .) and load it into the cluster's machines, for example with
+# No registry has the image. Build it (docker build -t cairn:0.9.0 .) and load it into the cluster's machines, for example with
 # `kind load docker-image` or `minikube image load`; or push it to your own registry and change both `image:` lines.
 #
 # Each pod announces its name in the headless service, so the pods find each other again even if all addresses change together.
@@ -72,7 +72,7 @@ spec:
           labelSelector: {matchLabels: {app: cairn}}
       containers:
         - name: cairn
-          image: cairn:0.8.1
+          image: cairn:0.9.0
           imagePullPolicy: IfNotPresent
           args: [/config/node.conf, --cluster-announce-hostname, "$(POD_NAME).cairn", --availability-zone, "$(MACHINE)"]
           env:
@@ -109,7 +109,7 @@ spec:
       securityContext: {runAsUser: 999, runAsGroup: 999, runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: create
-          image: cairn:0.8.1
+          image: cairn:0.9.0
           imagePullPolicy: IfNotPresent
           command: [cairn-cluster, create, "cairn-0.cairn:6379", "cairn-1.cairn:6379", "cairn-2.cairn:6379", "cairn-3.cairn:6379",
                     "cairn-4.cairn:6379", "cairn-5.cairn:6379"]
