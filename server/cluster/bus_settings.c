@@ -3,7 +3,7 @@
  */
 #include "server/cluster/bus_settings.h"
 
-#include "server/conf/config.h"
+#include "server/conf/bus_directives.h"
 
 void bus_settings_read(struct config *c, struct bus_policy *out)
 {
@@ -49,4 +49,7 @@ void bus_settings_print_info(struct config *c, struct bus *b, struct buf *out)
     buf_append_format(out, "bus_renewing_links:%d\r\n", status.is_renewing);
     buf_append_format(out, "bus_auth_failures:%llu\r\n", (unsigned long long)status.failures);
     buf_append_format(out, "bus_last_auth_failure:%s\r\n", status.last_failure);
+    buf_append_str(out, "bus_command_line:");
+    bus_directives_list_arguments(c, out);
+    buf_append_str(out, "\r\n");
 }

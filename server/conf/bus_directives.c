@@ -4,6 +4,7 @@
 #include "server/conf/bus_directives.h"
 
 #include "cluster/bus_secret.h"
+#include "server/conf/config_priv.h"
 #include "server/conf/shape.h"
 
 enum err bus_directives_shape_secret(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
@@ -31,4 +32,15 @@ enum err bus_directives_shape_accepted(struct slice old, char *const *words, siz
         shape_word(text, words[i]);
     }
     return OK;
+}
+
+void bus_directives_list_arguments(const struct config *c, struct buf *out)
+{
+    static const char *const names[] = {"cluster-secret", "cluster-secret-accept", "tls-cluster", "tls-cluster-optional",
+                                        "tls-replication"};
+    const size_t start = out->size;
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (c->values[config_index(names[i])].is_argument)
+            buf_append_format(out, "%s%s", out->size > start ? "," : "", names[i]);
 }

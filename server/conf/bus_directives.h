@@ -8,4 +8,7 @@
 
 option_shape bus_directives_shape_secret, bus_directives_shape_accepted;
 
+/* Appends, with commas, those that the command line sets. A change of them would not survive a restart. */
+void bus_directives_list_arguments(const struct config *c, struct buf *out);
+
 #endif

@@ -61,8 +61,10 @@ static enum err read_option(struct config *c, int argc, char **argv, int *used)
         e = config_include(c, words[1], 0);
     else
         e = config_apply(c, slice_str(count > 0 ? words[0] : ""), words + 1, count > 0 ? count - 1 : 0);
-    if (e == OK && count > 0 && (option = option_find(slice_str(words[0]))) != SIZE_MAX)
+    if (e == OK && count > 0 && (option = option_find(slice_str(words[0]))) != SIZE_MAX) {
         atomic_store(&c->values[option].changed, true);
+        c->values[option].is_argument = true;
+    }
     if (e == ERR_INVALID && strncmp(err_text(), "***", 3) != 0) {
         buf_append_str(&line, count > 0 ? words[0] : "--");
         for (size_t i = 1; i < count; i++)

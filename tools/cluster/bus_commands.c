@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "cluster/admin/bus_change.h"
+#include "cluster/admin/info_text.h"
 #include "cluster/bus_secret.h"
 #include "tools/cluster/commands.h"
 
@@ -39,7 +40,30 @@ static enum err require_everywhere(struct rollout *r, const char *directive, con
     return OK;
 }
 
-static enum err change(struct rollout *r, const char *directive, const char *value, enum err (*steps)(struct bus_change *, const char *))
+struct subject {
+    const char *directive;
+    const char *prefix; /* of all directives that the steps set */
+    enum err (*steps)(struct bus_change *c, const char *value);
+};
+
+/* The command line overrides the saved file, so the node would be shut out after its next restart. */
+static enum err require_lasting(const struct rollout *r, const struct subject *subject)
+{
+    for (size_t i = 0; i < r->settings.count && !r->arguments->no_save; i++) {
+        const struct census_node *n = r->settings.nodes[i].node;
+
+        for (struct slice rest = info_text_field(census_info(n), "bus_command_line"); rest.size > 0;) {
+            const struct slice name = info_text_take(&rest, ',');
+
+            if (slice_starts(name, subject->prefix))
+                return err_set(ERR_INVALID, "%s has %.*s on its command line: pass --no-save, and then change the command lines too",
+                               NET_ENDPOINT_TEXT(&n->endpoint), (int)name.size, (const char *)name.data);
+        }
+    }
+    return OK;
+}
+
+static enum err change(struct rollout *r, const struct subject *subject, const char *value)
 {
     struct session *s = r->session;
     struct bus_change c = {
@@ -50,16 +74,17 @@ static enum err change(struct rollout *r, const char *directive, const char *val
     r->changes[SETTING_DIRECTIVE] = true;
     s->admin.never_saves = r->arguments->no_save;
     TRY(read_nodes(r));
+    TRY(require_lasting(r, subject));
     TRY(rollout_prepare(r));
     c.nodes = nodes = xcalloc(r->settings.count, sizeof *nodes);
     for (; c.count < r->settings.count; c.count++)
         nodes[c.count] = r->settings.nodes[c.count].node->endpoint;
-    e = steps(&c, value);
+    e = subject->steps(&c, value);
     free(nodes);
     r->has_begun = c.has_begun;
     TRY(e);
     if (!c.simulate)
-        TRY(require_everywhere(r, directive, value));
+        TRY(require_everywhere(r, subject->directive, value));
     rollout_print_result(r);
     if (r->arguments->no_save && c.has_begun)
         session_complain("warning: update the configuration of every node now, because a node that starts with the old one cannot rejoin");
@@ -72,7 +97,7 @@ enum err bus_commands_set_secret(struct rollout *r, const char *secret)
 {
     if (secret[0] != '\0')
         TRY(bus_secret_check(secret));
-    return change(r, "cluster-secret", secret, bus_change_secret);
+    return change(r, &(struct subject){"cluster-secret", "cluster-secret", bus_change_secret}, secret);
 }
 
 static enum err generate_secret(struct rollout *r)
@@ -116,7 +141,7 @@ static enum err run_tls(struct rollout *r)
 {
     if (!slice_is(r->verb, "on") && !slice_is(r->verb, "off"))
         return err_set(ERR_SYNTAX, "expected on or off");
-    return change(r, "tls-cluster", slice_is(r->verb, "on") ? "yes" : "no", change_tls);
+    return change(r, &(struct subject){"tls-cluster", "tls-", change_tls}, slice_is(r->verb, "on") ? "yes" : "no");
 }
 
 enum err tls_command(struct session *s, const struct arguments *a)

@@ -229,6 +229,7 @@ def _() -> None:
         must(new, "CONFIG", "SET", "cluster-secret", "")
         tool("add", master.address, new.address, "--no-save")
         equal(new.state()["sync_is_member"], "1")
+        says(tool("secret", master.address, "generate", status=1), f"{new.address} has cluster-secret on its command line")
 
 
 def check_ports(c: Cluster, tls: dict[str, str]) -> None:
@@ -299,3 +300,18 @@ def _() -> None:
         equal({int(node.state()["master_port"]) for node in (entry, other)}, {master.options["tls_port"]})
         with entry.connect_proxy() as c:
             true(b"laddr=127.0.0.1:%d " % master.options["tls_port"] in c.must("CLIENT", "INFO"), "a new client is forwarded over TLS")
+
+
+@test("the secret and TLS reach a standby region, which can then take over")
+def _() -> None:
+    c = with_tls_ports(cluster(2, create=False), certificate())
+    east, west = c.nodes
+    east.options["region"], west.options["region"] = "east", "west"
+    with c:
+        tool("create", east.address, west.address, "--copies", 1, "--shards", 1)
+        tool("secret", east.address, "generate")
+        tool("tls", west.address, "on")
+        equal(field(c.nodes, "bus_secret") | field(c.nodes, "bus_tls"), {"on"})
+        must(east, "SET", "key", "value")
+        tool("switchover", east.address, "--to", "west", "--yes")
+        equal(must(west, "GET", "key"), b"value")
