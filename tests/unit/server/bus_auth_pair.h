@@ -4,6 +4,7 @@
 #ifndef CAIRN_TESTS_UNIT_SERVER_BUS_AUTH_PAIR_H
 #define CAIRN_TESTS_UNIT_SERVER_BUS_AUTH_PAIR_H
 
+#include "base/check.h"
 #include "cluster/model/codec.h"
 #include "server/cluster/bus_auth.h"
 
@@ -92,6 +93,7 @@ static inline size_t pair_record(bool connects, struct buf *out)
 
     pair_talk(ends);
     buf_append_slice(out, buf_slice(&ends[!connects].sent));
+    check(out->data != NULL);
     end_fini(&ends[0]);
     end_fini(&ends[1]);
     return out->size - (size_t)PAIR_MESSAGES * PAIR_SIGNED_BYTES;
