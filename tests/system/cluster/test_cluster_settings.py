@@ -42,7 +42,7 @@ def accepts(node: Server, user: str, password: str) -> bool:
 def quietly(*words: object, status: int = 0, stdin: str = "") -> str:
     """Runs the tool, which must print neither a hash nor a password. The passwords of these tests end in "-secret"."""
     text = tool(*words, status=status, stdin=stdin)
-    equal(re.findall(r"-secret|[0-9a-f]{64}", text), [], text)
+    equal(re.findall(r"(?<!cluster)-secret|[0-9a-f]{64}", text), [], text)
     return text
 
 
@@ -92,7 +92,7 @@ def _() -> None:
     needs_cairn()
     secrets = re.findall(r'(?m)^ +S\("([\w-]+)", [^,]+, [^,]*SECRET', manual.text_of("server/conf/directives.c"))
     secrets.remove("sentinel-password")         # only a group has it
-    options = certificate(tls_auth_clients="no")
+    options = certificate(tls_auth_clients="no", cluster_secret="a-long-enough-secret", cluster_secret_accept="another-long-secret")
     with Server(tls_port=free_port(), **options, **{name: "a-secret" for name in secrets}) as node:
         config = ("config", f"127.0.0.1:{node.options['tls_port']}", *cli_words(options)[:3], "-a", "a-secret")
         true("requirepass (hidden)" in quietly(*config, "get", "*"), "the directive is listed")
