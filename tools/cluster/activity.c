@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum { ASK_INFO, ASK_STATUS };
-enum { CENSUS_MS = 2000, PROBE_MS = 3000, WATCH_MS = 2000, NAMED_MAX = 6, NAME_SIZE = 32 };
+enum { PROBE_MS = 3000, WATCH_MS = 2000, NAMED_MAX = 6, NAME_SIZE = 32 };
 
 bool activity_is_application_command(struct slice name)
 {
@@ -128,19 +128,15 @@ static enum err watch(const struct admin *a, const struct census *c, struct net_
     return OK;
 }
 
-enum err activity_probe(const struct admin *a, const struct net_endpoint *standby, struct activity *out)
+enum err activity_probe(const struct admin *a, const struct census *c, struct activity *out)
 {
-    struct net_call *calls;
-    struct census *c;
+    struct net_call *calls = xcalloc(2 * c->count, sizeof *calls);
     enum err e;
 
-    TRY(census_take(a, &(struct census_options){.seeds = standby, .seed_count = 1, .timeout_ms = CENSUS_MS}, &c));
-    calls = xcalloc(2 * c->count, sizeof *calls);
     *out = (struct activity){0};
     e = watch(a, c, calls, calls + c->count, out);
     for (size_t i = 0; i < 2 * c->count; i++)
         net_call_fini(&calls[i]);
     free(calls);
-    census_free(c);
     return e;
 }

@@ -14,8 +14,8 @@ struct activity {
     char use[ACTIVITY_TEXT_SIZE];       /* why the region counts as being in use; "" if it is gone or has proved to be idle */
 };
 
-/* `standby` is a node of the other region. This takes a few seconds. */
-enum err activity_probe(const struct admin *a, const struct net_endpoint *standby, struct activity *out) WARN_UNUSED;
+/* The seed of the census is a standby node. This takes a few seconds. */
+enum err activity_probe(const struct admin *a, const struct census *c, struct activity *out) WARN_UNUSED;
 
 /* False for the commands of nodes, tools and monitoring. The name is in lower case, and may be followed by "|subcommand". */
 bool activity_is_application_command(struct slice name);

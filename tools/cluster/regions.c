@@ -144,11 +144,33 @@ static void warn_of_active(const struct activity *found)
             found->answering);
 }
 
-static enum err require_active_unused(const struct takeover *t, struct activity *found)
+static enum err refuse_rehearsal(const struct net_endpoint *node)
 {
+    return err_set(ERR_INVALID, "%s is in a rehearsal, whose writes will be discarded. First run: cairn-cluster rehearse %s end",
+                   NET_ENDPOINT_TEXT(node), NET_ENDPOINT_TEXT(node));
+}
+
+/* The other nodes take one that is still in a rehearsal for down, although it may have the newest copy. */
+static enum err survey(const struct takeover *t, struct activity *found)
+{
+    const struct census_options options = {.seeds = &t->member, .seed_count = 1, .crosses_rehearsal = true, .timeout_ms = POLL_TIMEOUT_MS};
+    struct census *c;
+    enum err e = OK;
+
     if (!t->is_promotion || t->is_rehearsal)
         return OK;
-    TRY(activity_probe(&t->session->admin, &t->member, found));
+    TRY(census_take(&t->session->admin, &options, &c));
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && e == OK; n++)
+        if (info_text_is(census_info(n), "region_rehearsal", "1") && !t->arguments->force)
+            e = refuse_rehearsal(&n->endpoint);
+    if (e == OK)
+        e = activity_probe(&t->session->admin, c, found);
+    census_free(c);
+    return e;
+}
+
+static enum err require_active_unused(const struct takeover *t, const struct activity *found)
+{
     warn_of_active(found);
     if (found->use[0] == '\0' || t->arguments->ignore_active)
         return OK;
@@ -254,6 +276,7 @@ static enum err take_over(const struct takeover *t, bool is_active)
             printf("The region %s is active already.\n", t->region);
         return OK;
     }
+    TRY(survey(t, &found));
     TRY(persist(t, show_plan));
     TRY(require_active_unused(t, &found));
     if (t->arguments->simulate) {
@@ -297,8 +320,7 @@ static enum err promote(struct session *s, const struct arguments *a, bool is_re
     else if (is_rehearsal)
         e = err_set(ERR_INVALID, "%s has left the rehearsal", NET_ENDPOINT_TEXT(&s->first));
     else
-        e = err_set(ERR_INVALID, "%s is in a rehearsal, whose writes will be discarded. First run: cairn-cluster rehearse %s end",
-                    NET_ENDPOINT_TEXT(&s->first), NET_ENDPOINT_TEXT(&s->first));
+        e = refuse_rehearsal(&s->first);
     answer_free(&status);
     return e == OK ? take_over(&t, is_active) : e;
 }

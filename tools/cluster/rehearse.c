@@ -60,6 +60,10 @@ static enum err require_answer(struct rehearsal *r, const struct census_node *n)
 {
     if (n->answered)
         return OK;
+    if (!r->begins && n->row.has_lost_address) {
+        session_complain("warning: %s has lost its data directory, so replace it", NET_ENDPOINT_TEXT(&n->endpoint));
+        return OK;
+    }
     return err_set(ERR_IO, "%s does not answer (%s). %s", NET_ENDPOINT_TEXT(&n->endpoint), n->problem,
                    r->begins ? "A rehearsal needs all nodes of the standby region"
                              : "The nodes that answer have left the rehearsal. Run the command again when that one is back");
@@ -233,7 +237,7 @@ static enum err end(struct rehearsal *r)
     TRY(for_each_node(r, require_no_applications));
     TRY(restart_all(r));
     TRY(for_each_node(r, require_answer));
-    printf("The rehearsal is over, and its writes are discarded. The region %s is the standby.\n", r->region);
+    printf("The rehearsal is over, and its writes are discarded.\n");
     return OK;
 }
 
@@ -241,9 +245,15 @@ static enum err run(struct rehearsal *r)
 {
     const struct census_node *first = &r->census->nodes[r->census->seed];
 
-    if (!r->census->is_rehearsal && !info_text_is(census_info(first), "region_role", "standby"))
-        return err_set(ERR_INVALID, "%s is not a standby node: name a node of the standby region", NET_ENDPOINT_TEXT(&r->session->first));
-    r->region = first->row.region;
+    if (r->census->is_rehearsal || info_text_is(census_info(first), "region_role", "standby"))
+        r->region = first->row.region;
+    /* A node may have been down while the rest of its region left the rehearsal and was promoted. */
+    for (size_t i = 0; i < r->census->count && r->region == NULL && !r->begins; i++)
+        if (is_in_rehearsal(census_info(&r->census->nodes[i])))
+            r->region = r->census->nodes[i].row.region;
+    if (r->region == NULL)
+        return err_set(ERR_INVALID, "%s is not a standby node%s", NET_ENDPOINT_TEXT(&r->session->first),
+                       r->begins ? ": name a node of the standby region" : ", and no node that answers is in a rehearsal");
     return r->begins ? begin(r) : end(r);
 }
 

@@ -86,6 +86,8 @@ def rehearse_beside_production(r: Regions, repository: Repository) -> None:
         must(east, "PUBLISH", "news", "real")
         equal(subscriber.read()[1][2][1], b"real")
     equal((keys_of(r.east), keys_of(r.west)), ({b"before", b"during"}, {b"before", b"test", b"restarted"}))
+    tool("acl", west.address, "--region", "west", "--no-save", "setuser", "trial", "on", ">trial")
+    equal(ask(master, "AUTH", "trial", "trial"), "OK")
     history = master.state()["master_replid"]
     with master.connect() as application:
         application.must("GET", "restarted")
@@ -95,13 +97,15 @@ def rehearse_beside_production(r: Regions, repository: Repository) -> None:
     says(tool("rehearse", west.address, "end", "--force", status=1), "does not answer")
     r.start(r.west)
     says(tool("rehearse", west.address, "begin", status=1), "earlier rehearsal")
-    rehearse(west, "end")
+    says(tool("promote", west.address, status=1), f"{r.west[-1].address} is in a rehearsal")
+    rehearse(east, "end")
     wait_complete(r)
     expect_state(r.west, "standby", 0)
     equal({node.state()["region_generation"] for node in r.nodes}, {"1"})
     equal([node.info("stats")["sync_full"] for node in r.east], full_syncs)
     equal([path for node in r.west for path in pathlib.Path(node.folder).glob("*rehearsal*")], [])
     equal(list(pathlib.Path(repository.path).rglob(f"*{history}*")), [])
+    equal([node for node in r.nodes if ask(node, "AUTH", "trial", "trial") == "OK"], [])
     repository.backup(east)
     equal(set(restored_content(repository)), {b"before", b"during"})
     r.switchover()
@@ -153,6 +157,18 @@ def _() -> None:
         rehearse(west, "end")
         r.promote()
         equal(keys_of(r.west), {b"real"})
+
+
+@test("a rehearsal ends although a node has lost its data directory meanwhile", seconds=300)
+def _() -> None:
+    with RegionCluster(shards=1, copies=2) as r:
+        kept, wiped = r.west
+        wait_complete(r)
+        rehearse(kept, "begin")
+        wiped.wipe()
+        wiped.start()
+        says(tool("rehearse", kept.address, "end"), "has lost its data directory")
+        expect_state([kept], "standby", 0)
 
 
 def is_served(node: RegionNode, port: int, source: str) -> bool:
