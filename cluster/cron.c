@@ -24,12 +24,12 @@
 
 enum { TICKS_PER_RANDOM_PING = 10, RANDOM_PING_DRAWS = 5 };
 
-/* Once a second one more ping, to the quietest of a few random nodes: it spreads gossip in a calm cluster. */
+/* Once a second one more ping, to the quietest of a few random nodes: it spreads gossip in a calm cluster. A witness may go first. */
 static void ping_random_node(struct cluster *c)
 {
-    struct node *quietest = NULL;
+    struct node *const witness = admission_uninformed_witness(c), *quietest = witness;
 
-    for (int i = 0; i < RANDOM_PING_DRAWS; i++) {
+    for (int i = 0; i < RANDOM_PING_DRAWS && witness == NULL; i++) {
         struct node *n = c->nodes[rng_below(&c->rng, c->node_count)];
 
         if (n->out == NULL || !n->out->connected || n->ping_sent != 0 || node_is(n, NODE_MYSELF | NODE_HANDSHAKE))
@@ -73,7 +73,6 @@ static void tend_node(struct cluster *c, struct node *n)
         return;
     tend_link(c, n);
     handshake_repeat_meet(c, n);
-    admission_tick(c, n);
     if (!c->stood_still)
         failure_check(c, n);
 }

@@ -117,7 +117,6 @@ static void admit(struct cluster *c, struct node *n, const struct identity_note 
         link_close(c, n->out);
     if (has_flag(note, IDENTITY_CONFIRMED) && watermark_compare(&note->own, &k->highest) > 0) {
         k->highest = note->own;
-        k->is_unsaved = true;
         if (is_new || !has_flag(&k->note, IDENTITY_CONFIRMED))
             cluster_changed(c);
     }
@@ -226,11 +225,20 @@ unsigned admission_write(const struct cluster *c, const struct link *l, struct b
     return 1;
 }
 
-/* A watermark grows with every write, so it is not worth a save of its own until the process is gone. */
-void admission_tick(struct cluster *c, struct node *n)
+struct node *admission_uninformed_witness(struct cluster *c)
 {
-    if (!n->identity.is_unsaved || may_be_running(c, n))
-        return;
-    n->identity.is_unsaved = false;
-    cluster_changed(c);
+    struct identity_state *s = c->identity;
+    struct node *quietest = NULL;
+
+    if (!sync_is_active(c) || !sync_is_member(c) || s->log.synced == s->announced_position || cluster_is_large(c))
+        return NULL;
+    s->announced_position = s->log.synced;
+    for (unsigned i = 0; i < c->sync->own->record.witness_count; i++) {
+        struct node *n = node_find(c, c->sync->own->record.witnesses[i]);
+
+        if (n != NULL && !sync_is_electable(c, n) && n->out != NULL && n->ping_sent == 0 &&
+            (quietest == NULL || n->answered < quietest->answered))
+            quietest = n;
+    }
+    return quietest;
 }

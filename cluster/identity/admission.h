@@ -19,6 +19,10 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
 /* Appends this node's note to a PING, PONG or MEET if the peer reads it. Returns the number of extensions written. */
 unsigned admission_write(const struct cluster *c, const struct link *l, struct buf *message);
 
-void admission_tick(struct cluster *c, struct node *n);
+/*
+ * If this member's log has grown since the last call, a witness outside the in-sync set that should hear of it; otherwise NULL. Only such
+ * nodes can reveal a rollback while the other members are down.
+ */
+struct node *admission_uninformed_witness(struct cluster *c);
 
 #endif

@@ -4,6 +4,8 @@
 #ifndef CAIRN_CLUSTER_IDENTITY_IDENTITY_H
 #define CAIRN_CLUSTER_IDENTITY_IDENTITY_H
 
+#include "base/buf.h"
+
 struct cluster;
 
 /* Faults that the simulator must find. Never set elsewhere. */
@@ -24,6 +26,13 @@ enum identity_status identity_status(const struct cluster *c);
 
 /* As INFO shows it. */
 const char *identity_status_name(enum identity_status status);
+
+/*
+ * What this node remembers of its peers, as text. nodes.conf has it too, but is not saved for its sake. So the driver saves it now and
+ * then, and passes it to the next process before the first step. Any text is safe to pass.
+ */
+void identity_print_watermarks(const struct cluster *c, struct buf *out);
+void identity_merge_watermarks(struct cluster *c, struct slice text);
 
 #define IDENTITY_COPY_ADVICE                                                                                                               \
     "This node's directory is a copy of another node's. Send CLUSTER RESET HARD to delete its data and make it a new node. If the "        \

@@ -6,6 +6,7 @@
 #include "cluster/identity/identity_conf.h"
 
 #include "base/num.h"
+#include "cluster/model/variables.h"
 
 #define SEEN "seen-"
 
@@ -26,6 +27,11 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
         buf_append_str(out, " isCopy 1");
     if (c->identity->is_recovering)
         buf_append_str(out, " recovering 1");
+    identity_print_watermarks(c, out);
+}
+
+void identity_print_watermarks(const struct cluster *c, struct buf *out)
+{
     for (size_t i = 1; i < c->node_count; i++) {
         const struct watermark *w = &c->nodes[i]->identity.highest;
 
@@ -44,6 +50,7 @@ static bool load_watermark(struct cluster *c, struct slice name, uint64_t versio
     const size_t id_at = strlen(SEEN), numbers_at = id_at + CLUSTER_ID_SIZE + 1;
     const uint8_t *numbers, *dash;
     uint64_t generation, position;
+    struct watermark loaded;
     struct node *n;
 
     if (name.size <= numbers_at || memcmp(name.data, SEEN, id_at) != 0 || version > WATERMARK_VERSION_MAX)
@@ -54,9 +61,22 @@ static bool load_watermark(struct cluster *c, struct slice name, uint64_t versio
     if (n == NULL || dash == NULL || !num_parse_u64(slice_of(numbers, (size_t)(dash - numbers)), &generation) || generation > UINT32_MAX ||
         !num_parse_u64(slice_of(dash + 1, (size_t)(name.data + name.size - dash - 1)), &position))
         return false;
-    n->identity.highest = (struct watermark){version, (uint32_t)generation, position};
+    loaded = (struct watermark){version, (uint32_t)generation, position};
+    if (watermark_compare(&loaded, &n->identity.highest) > 0)
+        n->identity.highest = loaded;
     n->extensions = n->takes_ipv4 = true; /* it runs Cairn, so the first PING can carry a note */
     return true;
+}
+
+/* A nodes.conf without a version comes from a restore or an older release, and has nothing to do with the text. */
+void identity_merge_watermarks(struct cluster *c, struct slice text)
+{
+    struct slice name, value;
+    uint64_t version;
+
+    while (c->conf_version != 0 && variables_next(&text, &name, &value))
+        if (num_parse_u64(value, &version))
+            load_watermark(c, name, version);
 }
 
 bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)

@@ -27,7 +27,7 @@ struct identity_state {
     uint64_t recovery_run; /* the run in which the last recovery began */
 
     struct cluster_log log; /* as last reported */
-    uint64_t log_end;
+    uint64_t log_end, announced_position;
 
     /* The check. It ends first, and c->is_confirmed follows when enough peers have answered. */
     bool is_checking;

@@ -55,7 +55,6 @@ struct identity_note {
 struct identity_contact {
     struct identity_note note; /* the last one of the process that speaks for the node */
     struct watermark highest;  /* in nodes.conf */
-    bool is_unsaved;           /* `highest` may have grown since nodes.conf was saved */
     uint64_t rival;            /* the last process that was refused in its favour */
 
     msec_t answered_at;            /* its last PONG since this node's check began; 0: none */

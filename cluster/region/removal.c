@@ -11,6 +11,7 @@
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
+#include "cluster/model/variables.h"
 
 #define PREFIX "removed-"
 
@@ -187,25 +188,11 @@ void removal_send(struct cluster *c, struct link *l)
     buf_free(&text);
 }
 
-/* Takes a space and the word after it. The result is empty at the end of the text. */
-static struct slice take_word(struct slice *rest)
-{
-    struct slice word;
-    size_t end = 1;
-
-    if (rest->size == 0)
-        return *rest;
-    while (end < rest->size && rest->data[end] != ' ')
-        end++;
-    word = slice_of(rest->data + 1, end - 1);
-    *rest = slice_of(rest->data + end, rest->size - end);
-    return word;
-}
-
 void removal_on_message(struct cluster *c, const struct node *sender, struct slice bytes)
 {
-    for (unsigned i = 0; i < REMOVALS_MAX; i++) {
-        const struct slice name = take_word(&bytes), value = take_word(&bytes);
+    struct slice name, value;
+
+    for (unsigned i = 0; i < REMOVALS_MAX && variables_next(&bytes, &name, &value); i++) {
         const struct node *n;
         struct removal entry;
 

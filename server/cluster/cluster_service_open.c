@@ -27,6 +27,7 @@
 #include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/cluster_sync.h"
 #include "server/cluster/map_board.h"
+#include "server/cluster/peer_watermarks.h"
 #include "server/cluster/route.h"
 #include "server/cluster/slot_drop.h"
 #include "server/cluster/write_hold.h"
@@ -236,6 +237,7 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
         cluster_service_close(s);
         return e;
     }
+    peer_watermarks_load(s);
     s->drop = slot_drop_new(&(struct slot_drop_options){
         .set = node_set(s->node), .journal = node_journal(s->node), .dropped = on_dropped, .forbidden = is_replica, .context = s});
     s->hold = write_hold_new(s->node, cluster_service_on_held, s);
@@ -260,6 +262,7 @@ void cluster_service_start(struct cluster_service *s)
     /* Links are begun before the bus thread passes on what clients have published. */
     cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_TICK}, NULL, NULL);
     bus_start(s->bus);
+    peer_watermarks_start(s);
     atomic_store(&s->started, true);
 }
 
@@ -270,6 +273,7 @@ void cluster_service_close(struct cluster_service *s)
     slot_drop_stop(s->drop); /* they step the core, which speaks to the bus */
     write_hold_stop(s->hold);
     bus_close(s->bus);
+    background_stop(&s->watermark_saver);
     if (s->unsaved.size > 0)
         cluster_obey_save(s, buf_slice(&s->unsaved));
     slot_drop_free(s->drop);

@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/background.h"
 #include "cluster/model/syncset.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cluster/region_info.h"
@@ -25,6 +26,7 @@ struct cluster_service {
     struct repl *repl; /* NULL: this node cannot replicate */
     char *dir, *config_file;
     struct state_file *file; /* nodes.conf */
+    struct background watermark_saver;
     int lock_fd;
     msec_t wall_start_ms, monotonic_start_ms;
 
