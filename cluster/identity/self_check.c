@@ -274,6 +274,7 @@ struct node *self_check_successor(const struct cluster *c)
 struct tally {
     unsigned admitted, refused, duplicate; /* `refused` includes `duplicate` */
     unsigned silent, silent_in_shard;      /* of the peers that are worth waiting for */
+    unsigned replicas, absent_members; /* of this master: those that have admitted it, and those that may yet return */
     unsigned voters;                       /* that have admitted this node, itself included */
 };
 
@@ -305,7 +306,9 @@ static struct tally tally_of(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
+        t.absent_members += !has_admitted(c, n) && is_partner(c, n) && !node_is(n, NODE_NOADDR);
         if (has_admitted(c, n)) {
+            t.replicas += node_is_active_replica(n, c->myself);
             t.admitted += !node_is(n, NODE_PFAIL | NODE_FAIL);
             t.voters += node_is_voter(n);
         } else if (n->identity.answered_at != 0 && c->now - n->identity.answered_at < c->config.node_timeout_ms) {
@@ -345,6 +348,13 @@ void self_check_on_answer(struct cluster *c, struct node *peer, enum identity_ve
         give_up_id(c, action_text(c, "another running process, which node %s (%s:%u) knows", peer->id, node_host(c, peer), peer->port));
 }
 
+/* A master that lacks sync-min-copies cannot serve anyway, so it loses nothing by waiting for a member that may have more of its log. */
+static bool awaits_member(const struct cluster *c, const struct tally *t)
+{
+    return c->identity->is_checking && node_is_voter(c->myself) && sync_is_on(c) && t->absent_members > 0 &&
+           (int)t->replicas + 1 < c->config.sync_min_copies;
+}
+
 static void review(struct cluster *c)
 {
     struct identity_state *s = c->identity;
@@ -365,6 +375,8 @@ static void review(struct cluster *c)
             s->handover_at = c->now;
         return;
     }
+    if (awaits_member(c, &t))
+        return;
     if (s->is_checking)
         tell_driver(c);
     s->is_checking = false;
