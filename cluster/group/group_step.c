@@ -168,6 +168,14 @@ static bool record_is_new(const struct cluster *c)
     return group_record(c) != NULL && (group_record(c)->term != c->group->term || group_record(c)->serial != c->group->serial);
 }
 
+bool group_has_found_myself(const struct cluster *c)
+{
+    for (unsigned i = 0; i < c->group->contact_count; i++)
+        if (contact_leads_to(c, &c->group->contacts[i], c->myself))
+            return true;
+    return false;
+}
+
 void group_on_new_id(struct cluster *c)
 {
     buf_clear(&c->group->hello_bytes); /* so that the next hello has a new version */

@@ -26,6 +26,9 @@ void group_run(struct cluster *c, enum cluster_event_type type);
 /* Sends the hellos that are due, at the end of the step. */
 void group_send(struct cluster *c);
 
+/* Whether this process answers at one of the addresses that it dials. */
+bool group_has_found_myself(const struct cluster *c);
+
 /* This node has turned out to be a copy, and has taken a new node id. */
 void group_on_new_id(struct cluster *c);
 

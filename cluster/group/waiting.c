@@ -10,6 +10,7 @@
 #include "cluster/group/contact.h"
 #include "cluster/group/founding.h"
 #include "cluster/group/membership.h"
+#include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/region/region_state.h"
 
@@ -201,6 +202,11 @@ static void explain_group(const struct cluster *c, struct buf *out)
     struct buf mistake = {0};
     struct group_report r;
 
+    if (self_check_is_misplaced(c)) {
+        buf_append_str(out, "This node does not find itself at its former address or in group-nodes. If it has moved, list its new address. "
+                            "If it is a clone, empty its directory.");
+        return;
+    }
     if (membership_has_ended(c, c->myself)) {
         buf_append_str(out, "This node is not in group-nodes, and has been removed from the group. It can be stopped.");
         return;

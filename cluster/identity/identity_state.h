@@ -11,6 +11,7 @@
 struct address_probe {
     char host[CLUSTER_NAME_SIZE];
     uint16_t bus_port;
+    msec_t began;
     link_t link;       /* CLUSTER_LINK_NONE: the probe is over */
     bool found_myself; /* this process has answered there */
 };

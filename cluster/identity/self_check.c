@@ -73,6 +73,14 @@ struct identity_note self_check_note(const struct cluster *c)
     };
 }
 
+/* The list says where a group's node is. A process elsewhere must not take its place just because it is frozen or restarting. */
+bool self_check_is_misplaced(const struct cluster *c)
+{
+    const struct identity_state *s = c->identity;
+
+    return cluster_is_group(c) && s->is_checking && s->probe.host[0] != '\0' && !s->probe.found_myself && !group_has_found_myself(c);
+}
+
 static void tell_driver(struct cluster *c)
 {
     c->state_due = c->sync->view_due = true;
@@ -375,7 +383,7 @@ static void review(struct cluster *c)
             s->handover_at = c->now;
         return;
     }
-    if (awaits_member(c, &t))
+    if (awaits_member(c, &t) || self_check_is_misplaced(c))
         return;
     if (s->is_checking)
         tell_driver(c);
@@ -394,6 +402,7 @@ static void begin_probe(struct cluster *c)
     if (p->host[0] == '\0' || p->bus_port == 0)
         return;
     p->link = ++c->bus->next_link;
+    p->began = c->now;
     action_connect(c, p->link, p->host, p->bus_port);
 }
 
@@ -432,7 +441,7 @@ static void on_probe_event(struct cluster *c, const struct cluster_event *event)
 
 bool self_check_may_dial(const struct cluster *c, const struct node *n)
 {
-    return !identity_is_copy(c) && (c->identity->probe.link == CLUSTER_LINK_NONE || identity_is_tracked(n));
+    return !identity_is_copy(c) && !self_check_is_misplaced(c) && (c->identity->probe.link == CLUSTER_LINK_NONE || identity_is_tracked(n));
 }
 
 /* ---- The step ---- */
@@ -482,8 +491,11 @@ void self_check_run(struct cluster *c, enum cluster_event_type type)
         else if (s->is_checking)
             begin_probe(c);
     }
-    if (type == CLUSTER_EVENT_TICK && c->now - s->began >= SILENCE_MS && !c->stood_still)
+    if (type == CLUSTER_EVENT_TICK && c->now - s->probe.began >= SILENCE_MS && !c->stood_still) {
         end_probe(c);
+        if (self_check_is_misplaced(c))
+            begin_probe(c);
+    }
     if (!c->is_confirmed && !s->is_copy && cluster_features(c) != 0 && (type != CLUSTER_EVENT_MESSAGE || !cluster_is_large(c)))
         review(c);
     if (identity_status(c) != s->reported)

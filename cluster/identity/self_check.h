@@ -24,6 +24,9 @@ void self_check_compare(struct cluster *c, const struct node *peer, const struct
 /* The peer has answered a PING. This may close any link. */
 void self_check_on_answer(struct cluster *c, struct node *peer, enum identity_verdict verdict);
 
+/* Whether this node of a group has started neither at its former address nor at a listed one, as far as it knows. */
+bool self_check_is_misplaced(const struct cluster *c);
+
 /* False while a peer that cannot tell processes apart must not hear of this one. */
 bool self_check_may_dial(const struct cluster *c, const struct node *n);
 

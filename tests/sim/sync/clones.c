@@ -114,6 +114,10 @@ static void play_clone(struct scene *scene, unsigned original)
     scene->layout.nodes++;
     world_restart(scene->world, clone);
     history_run_for(scene, VERDICT_MS);
+    if (scene->grouping.on) { /* at an unlisted address, it waits until it reaches its original */
+        network_heal(network);
+        history_run_for(scene, VERDICT_MS);
+    }
     if (identity_status(server_core(s)) != IDENTITY_STATUS_OK || !sync_member_equal(&before.self, &s->self) ||
         before.term != s->p.view.term)
         checker_fail(&scene->checker, "a clone has displaced node %u", original);

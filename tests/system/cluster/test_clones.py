@@ -74,6 +74,23 @@ def clones() -> None:
                     client.check(master)
 
 
+@test("a clone at an unlisted address does not take the place of a group's node that is down")
+def unlisted_clone() -> None:
+    with Group() as group:
+        original, clone = group.master(), group.new_node()
+        name = field(original, "node_id")
+        original.kill()
+        shutil.copytree(original.folder, clone.folder, dirs_exist_ok=True)
+        clone.options["group_nodes"] = [*(node.address for node in group.nodes[:3]), f"127.0.0.2:{clone.port}"]      # it binds 127.0.0.1
+        clone.start()
+        wait_until(lambda: "does not find itself" in clone.log_tail(), 60, "the clone says what it waits for")
+        equal(field(clone, "node_identity"), "checking")
+        original.start()
+        wait_until(lambda: field(clone, "node_id") != name, 60, "the clone takes a new ID")
+        wait_field(original, "node_identity", "ok")
+        equal(field(original, "node_id"), name)
+
+
 @test("create refuses machines that were cloned from one empty node")
 def cloned_before_joining() -> None:
     with Server(cluster=True) as first, Server(cluster=True, folder=snapshot_of(first)) as second:
