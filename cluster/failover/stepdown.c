@@ -215,6 +215,12 @@ struct survey {
     unsigned down, unreported, ahead; /* replicas */
 };
 
+/* The keys that have expired since a snapshot make the log longer, but the data no newer. */
+static uint64_t own_offset(const struct cluster *c)
+{
+    return c->identity->is_rolled_back ? c->identity->found.log_position : c->repl_offset;
+}
+
 /* A standby node that has restarted reports offset 0 until its master accepts it, but its identity note has the end of its log. */
 static uint64_t offset_of(const struct node *n)
 {
@@ -257,7 +263,7 @@ static bool has_kept_data(const struct cluster *c, const struct node *n)
 static bool awaits_standby(struct cluster *c, const struct node *best)
 {
     struct stepdown *s = &c->failover->stepdown;
-    const uint64_t offset = best != NULL && best->repl_offset > c->repl_offset ? best->repl_offset : c->repl_offset;
+    const uint64_t offset = best != NULL && best->repl_offset > own_offset(c) ? best->repl_offset : own_offset(c);
     const struct survey standby = survey_replicas(c, true, offset);
     const bool is_early = awaits_report(c, c->myself->created);
 
@@ -275,7 +281,7 @@ static bool awaits_standby(struct cluster *c, const struct node *best)
 static void settle_loss(struct cluster *c)
 {
     struct stepdown *s = &c->failover->stepdown;
-    struct survey replicas = survey_replicas(c, false, c->repl_offset);
+    struct survey replicas = survey_replicas(c, false, own_offset(c));
     struct node *best = best_candidate(c, has_copy);
 
     if (replicas.down > 0)
@@ -287,7 +293,7 @@ static void settle_loss(struct cluster *c)
     if (replicas.ahead > 0) {
         bool all_reported = replicas.down + replicas.unreported == 0;
 
-        if (best != NULL && best->repl_offset > c->repl_offset && (all_reported || !awaits_report(c, c->myself->created)))
+        if (best != NULL && best->repl_offset > own_offset(c) && (all_reported || !awaits_report(c, c->myself->created)))
             ask(c, best, CODEC_MFLAG_FORCE_ACK, "has lost data");
     } else if (replicas.down == 0 && (replicas.unreported == 0 || !awaits_report(c, s->all_up_at)) && self_check_may_accept_loss(c)) {
         action_log(c, LOG_WARNING, "No replica has more data than this master. Serving my slots with the data that is left.");

@@ -16,6 +16,7 @@
 #include "cluster/report.h"
 #include "engine/set/set.h"
 #include "persistence/state_file.h"
+#include "persistence/wal.h"
 #include "server/client/fence.h"
 #include "server/cluster/bus.h"
 #include "server/cluster/cluster_service_priv.h"
@@ -146,11 +147,31 @@ static void update_replication(struct cluster_service *s, const struct cluster_m
     repl_set_cluster_view(s->repl, &view);
 }
 
+/*
+ * A master logs expiries even before it serves. If it has been rolled back, its replicas have other bytes at those positions under the
+ * same replication ID, and a partial resynchronization would splice the two logs.
+ */
+static void separate_history(struct cluster_service *s, const struct cluster_map *map)
+{
+    const enum identity_status identity = identity_status(s->core);
+
+    if (!s->is_unproven || !(identity == IDENTITY_STATUS_ROLLED_BACK || map->replica || map->ok))
+        return;
+    s->is_unproven = false;
+    if (node_is_replica(s->node) || !(identity == IDENTITY_STATUS_ROLLED_BACK || (map->replica && wal_tail(node_wal(s->node)) > s->found_end)))
+        return;
+    if (origin_branch_at(s->node, s->found_end) != OK) {
+        log_event(LOG_WARNING, "cluster: cannot create a new replication ID for data that may be outdated: %s. Stopping.", err_text());
+        abort();
+    }
+}
+
 void cluster_obey_publish(struct cluster_service *s)
 {
     struct cluster_map *map = xmalloc(sizeof *map);
 
     cluster_map(s->core, map);
+    separate_history(s, map);
     if (s->repl != NULL)
         update_replication(s, map);
     record_slots(s, map);

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "cluster/identity/identity.h"
 #include "cluster/model/codec.h"
 #include "cluster/region/promotion.h"
 #include "cluster/report.h"
@@ -55,7 +56,7 @@ static void load_ledger(struct cluster_service *s)
     buf_free(&text);
 }
 
-/* Before any action, so that the ledger is never older than nodes.conf. While writes are paused, the end of the log must stay. */
+/* Before any action, so that the ledger is never older than nodes.conf. The end of the log must stay in a pause and a check. */
 static void save_ledger(struct cluster_service *s, const struct cluster_actions *todo)
 {
     struct buf text = {0};
@@ -68,7 +69,7 @@ static void save_ledger(struct cluster_service *s, const struct cluster_actions 
         return;
     repl_ledger_set_shard(s->repl, report_my_shard_id(s->core), ledger_generation(s->core));
     if (ledger_versions(s->core).latest == ledger_versions(s->core).saved || node_is_replica(s->node) ||
-        clients_paused(node_clients(s->node)) != CLIENT_PAUSE_NONE)
+        clients_paused(node_clients(s->node)) != CLIENT_PAUSE_NONE || identity_status(s->core) != IDENTITY_STATUS_OK)
         return;
     pthread_mutex_lock(&s->core_lock);
     unsaved = ledger_unsaved(s->core, &text);

@@ -45,6 +45,8 @@ struct cluster_service {
     struct cluster_config *put_off; /* Under core_lock: settings for the next tick; NULL: none */
     bool tls_first;                 /* Under lock: tls-cluster as the core knows it, which gives the order of ports in its messages */
     bool stepping;                  /* Under lock: core_lock is held too */
+    lsn_t found_end;                /* the log's end at the start */
+    bool is_unproven;               /* Under lock: since the start, this master has neither served nor begun a history of its own */
     lsn_t reported;                 /* Under lock: the log's end as the core knows it */
     struct buf unsaved;             /* Under lock: nodes.conf that may wait; empty: nothing waits */
     bool saves_next;                /* Under lock: this step ends with a save, a note is not needed */

@@ -64,19 +64,25 @@ enum err origin_disown(struct node *n, lsn_t common)
 }
 
 /* What this node wrote after that position is no part of the old history, although it bore its id. */
-static enum err ancestors_end(struct node *n, const char *home)
+static enum err ancestors_end_at(struct node *n, lsn_t common)
 {
-    const size_t prefix = strlen(CONTROL_DISOWNED);
     struct history h;
-    lsn_t common;
 
-    if (strncmp(home, CONTROL_DISOWNED, prefix) != 0 || !num_parse_u64(slice_str(home + prefix), &common) || node_is_replica(n))
-        return OK;
     wal_history(node_wal(n), &h);
     for (uint32_t i = 0; i < h.ancestors_count; i++)
         if (h.ancestors[i].end > common)
             h.ancestors[i].end = common;
     return wal_history_inherit(node_wal(n), &h);
+}
+
+static enum err ancestors_end(struct node *n, const char *home)
+{
+    const size_t prefix = strlen(CONTROL_DISOWNED);
+    lsn_t common;
+
+    if (strncmp(home, CONTROL_DISOWNED, prefix) != 0 || !num_parse_u64(slice_str(home + prefix), &common) || node_is_replica(n))
+        return OK;
+    return ancestors_end_at(n, common);
 }
 
 /* mark: a function of persistence/restored.h, or NULL. */
@@ -119,6 +125,12 @@ enum err origin_note_loss(struct node *n)
 enum err origin_accept_loss(struct node *n)
 {
     return history_begin(n, restored_mark_loss_accepted);
+}
+
+enum err origin_branch_at(struct node *n, lsn_t common)
+{
+    TRY(history_fork_marked(n, restored_mark_unsure));
+    return ancestors_end_at(n, common);
 }
 
 enum err origin_check(struct node *n)

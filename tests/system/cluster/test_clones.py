@@ -99,7 +99,9 @@ def cloned_before_joining() -> None:
 
 def expect_rollback_survived(nodes: list[Any], stops_all: bool) -> None:
     master = serving_master(nodes)
+    must(master, "SET", "renewed", "kept", "PX", 300)     # the snapshot logs its expiry as soon as it starts
     snapshot = snapshot_of(master)
+    must(master, "SET", "renewed", "kept")
     count = ask(master, "INCR", "writes")
     wait_for_replicas(nodes)
     stopped = nodes if stops_all else [master]
@@ -112,9 +114,12 @@ def expect_rollback_survived(nodes: list[Any], stops_all: bool) -> None:
     wait_field(master, "master_link_status", "up")
     for node in nodes:
         wait_field(node, "node_identity", "ok")
+    wait_for_replicas(nodes)
+    equal({ask(node, "DBSIZE") for node in nodes}, {"3"})
+    true("not a sequence" not in master.log_tail(1000), "the former master has not continued in the middle of a command")
 
 
-@test("an asynchronous master that is rolled back by one write hands over to its replica, also if both were down")
+@test("an asynchronous master that is rolled back by two writes hands over to its replica, also if both were down")
 def rollback_asynchronous() -> None:
     with shard(2, False) as nodes:
         for stops_all in (False, True):
