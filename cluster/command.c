@@ -280,7 +280,7 @@ static void failover(struct cluster *c, struct words w)
         command_error(c, "syntax error");
     else if (identity_is_copy(c)) {
         self_check_readmit(c);
-        command_ok(c);
+        c->reply = (struct cluster_reply){.type = CLUSTER_REPLY_STATUS, .text = "CHECKING See node_identity in INFO replication"};
     } else if (node_is_standby(me))
         command_error(c, "A standby node cannot take over. Use cairn-cluster switchover or cairn-cluster promote");
     else if (refuse_pinned(c))

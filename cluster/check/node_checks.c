@@ -82,6 +82,9 @@ static const struct {
     {"data_loss_detected",
      "The master of this shard has lost data.",
      {FINDING_CRITICAL, "Do not empty any node. See \"A master that lost data\" in docs/repair.md."}},
+    {"node_rollback_accepted",
+     "This master was rolled back to a snapshot, and no other copy had the later writes.",
+     {FINDING_WARNING, "If you need those writes, restore a backup. A restart clears this finding. See docs/clones.md."}},
     {"store_background_errors",
      "The node could not write a database file.",
      {FINDING_CRITICAL, "Remove the cause that store/LOG in its data directory names, and restart the node."}},
@@ -93,7 +96,14 @@ static const struct {
 void check_health(struct inspection *in, const struct inspected *n)
 {
     static const struct advice sick = {FINDING_CRITICAL, "Look up the cause in docs/health.md, and remove it. No restart is needed."};
+    static const struct advice copy = {FINDING_CRITICAL, "See \"A clone\" in docs/clones.md."};
+    static const struct advice old = {FINDING_CRITICAL, "Start the other nodes of its shard. If none has the later writes, restore a backup "
+                                                        "or accept the loss. See \"A rollback\" in docs/clones.md."};
 
+    if (info_text_is(n->info, "node_identity", "copy"))
+        inspection_report(in, n, copy, "The node's directory is a copy of another node's.");
+    if (info_text_is(n->info, "node_identity", "rolled_back"))
+        inspection_report(in, n, old, "The node has been rolled back to a snapshot, and has not caught up.");
     for (size_t i = 0; i < sizeof symptoms / sizeof *symptoms; i++)
         if (info_text_number(n->info, symptoms[i].field) != 0)
             inspection_report(in, n, symptoms[i].advice, "%s", symptoms[i].problem);

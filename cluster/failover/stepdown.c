@@ -297,6 +297,7 @@ static void settle_loss(struct cluster *c)
             ask(c, best, CODEC_MFLAG_FORCE_ACK, "has lost data");
     } else if (replicas.down == 0 && (replicas.unreported == 0 || !awaits_report(c, s->all_up_at)) && self_check_may_accept_loss(c)) {
         action_log(c, LOG_WARNING, "No replica has more data than this master. Serving my slots with the data that is left.");
+        c->identity->has_accepted_rollback = c->identity->is_rolled_back;
         adopt_copy(c);
     }
 }

@@ -24,6 +24,9 @@ enum identity_status {
 
 enum identity_status identity_status(const struct cluster *c);
 
+/* Since its start, this master has gone on with rolled-back data because no other copy had more, without an operator. */
+bool identity_has_accepted_rollback(const struct cluster *c);
+
 /* As INFO shows it. */
 const char *identity_status_name(enum identity_status status);
 

@@ -32,7 +32,7 @@ struct identity_state {
 
     /* The check. It ends first, and c->is_confirmed follows when enough peers have answered. */
     bool is_checking;
-    bool is_rolled_back;
+    bool is_rolled_back, has_accepted_rollback;
     struct watermark found;                    /* of the directory, when the check began */
     uint64_t histories[CLUSTER_HISTORIES_MAX]; /* that ended with the log then */
     uint64_t version_heard;                    /* the greatest that a peer remembers of this node */

@@ -47,6 +47,11 @@ enum identity_status identity_status(const struct cluster *c)
     return s->is_rolled_back ? IDENTITY_STATUS_ROLLED_BACK : s->is_checking ? IDENTITY_STATUS_CHECKING : IDENTITY_STATUS_OK;
 }
 
+bool identity_has_accepted_rollback(const struct cluster *c)
+{
+    return c->identity->has_accepted_rollback;
+}
+
 const char *identity_status_name(enum identity_status status)
 {
     static const char *const names[] = {[IDENTITY_STATUS_OK] = "ok",

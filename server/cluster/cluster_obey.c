@@ -138,6 +138,7 @@ static void update_replication(struct cluster_service *s, const struct cluster_m
     struct repl_cluster_view view = {.data_lost = cluster_data_lost(s->core), .identity = identity_status(s->core)};
     struct set_slot_figures figures = {0};
 
+    view.has_accepted_rollback = identity_has_accepted_rollback(s->core);
     memcpy(view.node_id, cluster_my_id(s->core), sizeof view.node_id);
     for (unsigned slot = 0; slot < SLOTS && map->replica && !map->changed_shard && figures.keys == 0; slot++)
         if (routing_in_my_shard(map, (slot_t)slot))

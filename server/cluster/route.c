@@ -134,9 +134,7 @@ enum err route_gate(void *context, const struct gate *g)
     if (g->key_count == 0 || g->session->is_primary)
         return OK;
     if (repl_data_lost(node_replication(g->session->node))) /* also with cluster-allow-reads-when-down */
-        return gate_refuse(g, repl_identity(node_replication(g->session->node)) == IDENTITY_STATUS_COPY
-                                  ? "CLUSTERDOWN " IDENTITY_COPY_ADVICE
-                                  : "CLUSTERDOWN This master has lost data and waits for a replica to take over");
+        return gate_refuse(g, "CLUSTERDOWN %s", repl_data_lost_text(node_replication(g->session->node)));
     if (request.write && route_must_wait(service, g))
         return ERR_BUSY;
     has_right = g->session->in_script && g->txn != NULL && !request.migrate &&

@@ -134,7 +134,7 @@ static enum err gate(void *context, const struct gate *g)
 
     if (!node_is_replica(r->node)) {
         if (write && repl_data_lost(r)) /* commands with keys are refused earlier, by the route */
-            return gate_refuse(g, "CLUSTERDOWN This master has lost data and waits for a replica to take over");
+            return gate_refuse(g, "CLUSTERDOWN %s", repl_data_lost_text(r));
         if (__builtin_expect(write && least > 0, 0) && (int64_t)atomic_load(&r->list.good) < least)
             return gate_refuse(g, "NOREPLICAS Not enough good replicas to write.");
         return OK;

@@ -130,6 +130,8 @@ static enum err check_has_shard_data(struct node *n)
         return OK;
     if (node_is_group(n))
         TRY(check_is_data_node(n));
+    if (repl_identity(node_replication(n)) == IDENTITY_STATUS_COPY)
+        return err_set(ERR_INVALID, "this node's directory is a copy of another node's: back up that node");
     if (repl_data_lost(node_replication(n)))
         return err_set(ERR_INVALID, "this master has lost data: back up when a replica has taken over");
     repl_report(node_replication(n), &state);

@@ -208,6 +208,11 @@ enum identity_status repl_identity(const struct repl *r)
     return r != NULL ? (enum identity_status)atomic_load(&r->copy->identity) : IDENTITY_STATUS_OK;
 }
 
+const char *repl_data_lost_text(const struct repl *r)
+{
+    return repl_identity(r) == IDENTITY_STATUS_COPY ? IDENTITY_COPY_ADVICE : "This master has lost data and waits for a replica to take over";
+}
+
 /* Every read on a replica asks this, so the verdict and its lock are needed only if a change is missing. */
 bool repl_is_incomplete(struct repl *r)
 {
@@ -236,6 +241,7 @@ void repl_copy_info(struct repl *r, const struct history *h, lsn_t tail, struct 
     if (r->copy->cluster.node_id[0] != '\0') {
         REPL_LINE(out, "node_id:%s", r->copy->cluster.node_id);
         REPL_LINE(out, "node_identity:%s", identity_status_name(r->copy->cluster.identity));
+        REPL_LINE(out, "node_rollback_accepted:%d", r->copy->cluster.has_accepted_rollback);
     }
     pthread_mutex_unlock(&r->link.lock);
 }

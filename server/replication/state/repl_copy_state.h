@@ -25,6 +25,7 @@ struct repl_cluster_view {
     bool has_keys_of_shard; /* this replica has keys in its master's slots, and has not brought them from another shard */
     bool master_has_failed;
     enum identity_status identity;
+    bool has_accepted_rollback;
 };
 
 void repl_set_cluster_view(struct repl *r, const struct repl_cluster_view *view);
@@ -33,6 +34,8 @@ void repl_set_cluster_view(struct repl *r, const struct repl_cluster_view *view)
 bool repl_refuses_data_of_master(struct repl *r);
 /* Cheap; NULL is fine. */
 bool repl_data_lost(const struct repl *r);
+/* The reason, as a sentence for an error. */
+const char *repl_data_lost_text(const struct repl *r);
 /* Whether this process may speak for its node ID. Outside a cluster or group it always may. Cheap; NULL is fine. */
 enum identity_status repl_identity(const struct repl *r);
 /* This replica refuses reads, because it lacks a change (repl_unapplied.h) or has skipped one for damage. Any thread. */

@@ -1,8 +1,10 @@
 """Machines that are cloned from a node, or rolled back to a snapshot, in clusters and in replica groups."""
 import contextlib
+import re
 import shutil
 import signal
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from harness.cluster import wait_for_replicas
@@ -24,7 +26,7 @@ def shard(copies: int, synchronous: bool, **options: Any) -> Iterator[list[Serve
         nodes = [stack.enter_context(Server(cluster=True, **options)) for _ in range(copies)]
         tool("create", *[node.address for node in nodes], "--shards", 1, "--copies", copies, "--force")
         nodes.sort(key=lambda node: field(node, "role"))
-        if synchronous:
+        if synchronous and "cluster_replica_no_failover" not in options:
             wait_in_sync(*nodes)
         yield nodes
 
@@ -130,6 +132,28 @@ def rollback_asynchronous() -> None:
 def rollback_synchronous() -> None:
     with shard(3, True) as nodes:
         expect_rollback_survived(nodes, True)
+
+
+@test("after all nodes were killed, a witness still knows that the only master that returns has been rolled back")
+def rollback_known_to_witness() -> None:
+    with shard(3, True, cluster_replica_no_failover="yes") as nodes:
+        master, witness = serving_master(nodes), nodes[1]
+        wait_field(master, "sync_state", "on")
+        snapshot = snapshot_of(master)
+        must(master, "SET", "key", "acknowledged")
+        name, end = field(master, "node_id"), int(field(master, "master_repl_offset"))
+        saved = Path(witness.folder, "nodes.conf.peers")
+        wait_until(lambda: saved.exists() and any(int(at) >= end for at in re.findall(rf"{name}-\d+-(\d+)", saved.read_text())), 60,
+                   "the witness has saved the master's position")
+        for node in reversed(nodes):
+            node.kill()
+        roll_back(master, snapshot)
+        witness.start()
+        wait_field(master.start(), "node_identity", "rolled_back")
+        true(ask(master, "GET", "key").startswith("-CLUSTERDOWN"), "the master does not serve the old data")
+        true("rolled back to a snapshot" in tool("check", master.address, status=1), "check names the cause")
+        must(master, "SYNCSET", "RESET")
+        equal(ask(serving_master([master]), "EXISTS", "key"), "0")
 
 
 @test("a group's master that is rolled back loses no acknowledged write")
