@@ -16,6 +16,7 @@
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
+#include "cluster/region/region_state.h"
 #include "cluster/sync/quorum.h"
 #include "cluster/sync/roster.h"
 
@@ -156,7 +157,7 @@ bool state_update(struct cluster *c)
     bool cut_off = record != NULL ? is_cut_off(c, record) : minority;
     bool ok = !cut_off && !c->yielded && !cluster_data_lost(c) && !resign_is_fenced(c) && (!c->config.require_full_coverage || covered(c));
 
-    if (identity_is_copy(c))
+    if (identity_is_copy(c) || c->region->deferred.size > 0)
         return set_state(c, false);
     if (node_is_standby(c->myself)) /* it only serves reads that may be stale, also while the active region is unreachable */
         return set_state(c, c->assigned_count > 0);

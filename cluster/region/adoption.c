@@ -31,7 +31,11 @@
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 
-enum { WARN_EVERY_MS = 60000, OWN_REGION_WAIT_MS = 1000 };
+enum {
+    WARN_EVERY_MS = 60000,
+    MINORITY_WAIT_MS = 1000,  /* after a start, for a silent minority of this node's region */
+    MAJORITY_WAIT_MS = 10000, /* and for more of its nodes, which may be booting */
+};
 
 /* ---- Forgetting the old generation ---- */
 
@@ -278,12 +282,19 @@ static void count_author(const struct cluster *c, const char *id, struct authors
 /* An active node that has just started may have missed a removal. The other nodes of its region send the list with their first answers. */
 static bool awaits_own_region(const struct cluster *c)
 {
-    if (node_is_standby(c->myself) || c->identity->found.version == 0 || c->now - c->identity->began >= OWN_REGION_WAIT_MS)
+    unsigned heard = 1, silent = 0;
+
+    if (node_is_standby(c->myself) || c->identity->found.version == 0)
         return false;
-    for (size_t i = 1; i < c->node_count; i++)
-        if (!node_is_standby(c->nodes[i]) && identity_is_tracked(c->nodes[i]) && c->nodes[i]->identity.answered_at == 0)
-            return true;
-    return false;
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (node_is_standby(n) || !identity_is_tracked(n))
+            continue;
+        heard += n->identity.answered_at != 0;
+        silent += n->identity.answered_at == 0;
+    }
+    return silent > 0 && c->now - c->identity->began < (heard > silent ? MINORITY_WAIT_MS : MAJORITY_WAIT_MS);
 }
 
 /* If none of the authors was ever known here, the sender must vouch for them. */
@@ -339,6 +350,7 @@ static void defer(struct cluster *c, const struct codec_header *h, struct slice 
     r->deferred_header.slots = NULL;
     buf_clear(&r->deferred);
     buf_append_slice(&r->deferred, bytes);
+    c->state_due = true;
 }
 
 void adoption_run(struct cluster *c)

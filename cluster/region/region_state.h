@@ -44,7 +44,7 @@ struct region_state {
 
     struct removals removals;
     msec_t warned_at;    /* of the last activation that was refused */
-    struct buf deferred; /* the message of an activation that came just after the start; no term is won meanwhile */
+    struct buf deferred; /* the message of an activation that came just after the start; the node serves nothing meanwhile */
     struct codec_header deferred_header;
 
     struct promotion_state *promotion; /* owned */
