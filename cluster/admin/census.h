@@ -76,7 +76,7 @@ bool census_node_is_standby_of(const struct census_node *n, const struct census_
 /* How many seconds the best standby copy of a master's shard is behind, or -1 if no node says so. */
 double census_standby_lag(const struct census *c, const struct census_node *master);
 
-/* Fails if the seed has missed a promotion or a switchover that another member knows of. */
+/* Fails if the seed has missed a promotion, a switchover or its own removal that another member knows of. */
 enum err census_require_current(const struct census *c) WARN_UNUSED;
 
 /* Fails unless a member is in this region. NULL stands for all regions, here and in the next function. */

@@ -61,10 +61,14 @@ enum err census_require_current(const struct census *c)
     const struct census_node *seed = &c->nodes[c->seed];
     const uint64_t generation = info_text_number(census_info(seed), "region_generation");
 
-    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
         if (census_node_is_rival(n) && info_text_number(census_info(n), "region_generation") > generation)
             return err_set(ERR_INVALID, "%s does not know yet that the region %s is active: name a node of that region, such as %s",
                            NET_ENDPOINT_TEXT(&seed->endpoint), n->row.region, NET_ENDPOINT_TEXT(&n->endpoint));
+        if (census_node_is_rival(n) && info_text_is(census_info(n), "region_standby_nodes", "0"))
+            return err_set(ERR_INVALID, "%s is active in the region %s, which has removed %s: stop that removed node, and empty its directory",
+                           NET_ENDPOINT_TEXT(&n->endpoint), n->row.region, NET_ENDPOINT_TEXT(&seed->endpoint));
+    }
     return OK;
 }
 

@@ -203,6 +203,8 @@ static enum err forget(const struct operation *op)
 /* The members refuse a forgotten ID for a minute, so the node finally takes a new one, with which it can be added again at once. */
 enum err operation_remove(const struct operation *op)
 {
+    if (census_node_is_rival(op->node))
+        return err_set(ERR_INVALID, "%s takes its own region for the active one, and may be serving: stop it first", ADDRESS_OF(op->node));
     if (op->node->answered)
         TRY(reset(op));
     TRY(forget(op));

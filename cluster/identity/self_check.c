@@ -287,7 +287,7 @@ struct node *self_check_successor(const struct cluster *c)
 struct tally {
     unsigned admitted, refused, duplicate; /* `refused` includes `duplicate` */
     unsigned silent, silent_in_shard;      /* of the peers that are worth waiting for */
-    unsigned replicas, absent_members; /* of this master: those that have admitted it, and those that may yet return */
+    unsigned replicas, absent_members;     /* of this master: those that have admitted it, and those that may yet return */
     unsigned voters;                       /* that have admitted this node, itself included */
 };
 

@@ -34,6 +34,7 @@ def expect_west_ignored(r: Regions) -> None:
     for node in r.east:
         wait_for_log(node, "Ignoring a promotion of removed nodes")
     r.settle(r.east)
+    true("which has removed" in tool("remove", r.west[0].address, "--region", "east", status=1), "the west cannot remove production")
     equal(ask(r.masters()[0], "SET", "key", "later", "GET"), "east")
 
 
@@ -55,6 +56,7 @@ def removed_from_group() -> None:
         abandon_promotion(r)
         tool("remove", r.east[0].address, "--region", "west")
         expect_west_ignored(r)
+        true("was promoted" in tool("add", r.east[0].address, *[node.address for node in r.west], status=1), "add names the cause")
 
 
 @test("the old region becomes the standby of nodes that have replaced the promoted ones in its absence")
