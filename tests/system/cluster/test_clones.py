@@ -95,8 +95,10 @@ def unlisted_clone() -> None:
 
 @test("create refuses machines that were cloned from one empty node")
 def cloned_before_joining() -> None:
-    with Server(cluster=True) as first, Server(cluster=True, folder=snapshot_of(first)) as second:
-        true("data directory is a copy" in tool("create", first.address, second.address, "--force", status=1), "create names the cause")
+    with Server(cluster=True) as first:
+        must(first, "CLUSTER", "SAVECONFIG")
+        with Server(cluster=True, folder=snapshot_of(first)) as second:
+            true("directory is a copy" in tool("create", first.address, second.address, "--force", status=1), "create names the cause")
 
 
 def expect_rollback_survived(nodes: list[Any], stops_all: bool) -> None:
