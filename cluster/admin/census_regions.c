@@ -66,7 +66,7 @@ enum err census_require_current(const struct census *c)
             return err_set(ERR_INVALID, "%s does not know yet that the region %s is active: name a node of that region, such as %s",
                            NET_ENDPOINT_TEXT(&seed->endpoint), n->row.region, NET_ENDPOINT_TEXT(&n->endpoint));
         if (census_node_is_rival(n) && info_text_is(census_info(n), "region_standby_nodes", "0"))
-            return err_set(ERR_INVALID, "%s is active in the region %s, which has removed %s: stop that removed node, and empty its directory",
+            return err_set(ERR_INVALID, "%s is active in the region %s, which has removed %s: stop the removed node and empty it",
                            NET_ENDPOINT_TEXT(&n->endpoint), n->row.region, NET_ENDPOINT_TEXT(&seed->endpoint));
     }
     return OK;

@@ -100,7 +100,7 @@ static enum err inspect_new_node(const struct change *c, struct entry *entry)
                        ADDRESS_OF(entry->node));
     if (info_text_number(info, "region_generation") > 1 && !entry->node->is_member &&
         info_text_number(info, "region_generation") > info_text_number(group, "region_generation"))
-        return err_set(ERR_INVALID, "%s was promoted apart from this group: start it with an empty data directory", ADDRESS_OF(entry->node));
+        return err_set(ERR_INVALID, "%s was promoted outside this group: start it with an empty data directory", ADDRESS_OF(entry->node));
     if (!is_connected(entry->node))
         TRY(provision_check_secret(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &entry->node->endpoint}));
     NET_CALL_ADD(&call, "CONFIG", "GET", "group-witnesses");

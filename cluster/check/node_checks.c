@@ -97,8 +97,8 @@ void check_health(struct inspection *in, const struct inspected *n)
 {
     static const struct advice sick = {FINDING_CRITICAL, "Look up the cause in docs/health.md, and remove it. No restart is needed."};
     static const struct advice copy = {FINDING_CRITICAL, "See \"A clone\" in docs/clones.md."};
-    static const struct advice old = {FINDING_CRITICAL, "Start the other nodes of its shard. If none has the later writes, restore a backup "
-                                                        "or accept the loss. See \"A rollback\" in docs/clones.md."};
+    static const struct advice old = {FINDING_CRITICAL, "Start the other nodes of its shard. If none has the later writes, restore a "
+                                                        "backup or accept the loss. See \"A rollback\" in docs/clones.md."};
 
     if (info_text_is(n->info, "node_identity", "copy"))
         inspection_report(in, n, copy, "The node's directory is a copy of another node's.");

@@ -203,7 +203,7 @@ static void explain_group(const struct cluster *c, struct buf *out)
     struct group_report r;
 
     if (self_check_is_misplaced(c)) {
-        buf_append_str(out, "This node does not find itself at its former address or in group-nodes. If it has moved, list its new address. "
+        buf_append_str(out, "This node does not find itself at its former address or in group-nodes. If it has moved, list its address. "
                             "If it is a clone, empty its directory.");
         return;
     }

@@ -154,12 +154,12 @@ static void update_replication(struct cluster_service *s, const struct cluster_m
  */
 static void separate_history(struct cluster_service *s, const struct cluster_map *map)
 {
-    const enum identity_status identity = identity_status(s->core);
+    const bool is_rolled_back = identity_status(s->core) == IDENTITY_STATUS_ROLLED_BACK;
 
-    if (!s->is_unproven || !(identity == IDENTITY_STATUS_ROLLED_BACK || map->replica || map->ok))
+    if (!s->is_unproven || !(is_rolled_back || map->replica || map->ok))
         return;
     s->is_unproven = false;
-    if (node_is_replica(s->node) || !(identity == IDENTITY_STATUS_ROLLED_BACK || (map->replica && wal_tail(node_wal(s->node)) > s->found_end)))
+    if (node_is_replica(s->node) || !(is_rolled_back || (map->replica && wal_tail(node_wal(s->node)) > s->found_end)))
         return;
     if (origin_branch_at(s->node, s->found_end) != OK) {
         log_event(LOG_WARNING, "cluster: cannot create a new replication ID for data that may be outdated: %s. Stopping.", err_text());

@@ -210,7 +210,9 @@ enum identity_status repl_identity(const struct repl *r)
 
 const char *repl_data_lost_text(const struct repl *r)
 {
-    return repl_identity(r) == IDENTITY_STATUS_COPY ? IDENTITY_COPY_ADVICE : "This master has lost data and waits for a replica to take over";
+    if (repl_identity(r) == IDENTITY_STATUS_COPY)
+        return IDENTITY_COPY_ADVICE;
+    return "This master has lost data and waits for a replica to take over";
 }
 
 /* Every read on a replica asks this, so the verdict and its lock are needed only if a change is missing. */
