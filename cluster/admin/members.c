@@ -35,7 +35,7 @@ enum err operation_join(const struct operation *op)
 
     snprintf(port, sizeof port, "%u", op->other->endpoint.port);
     snprintf(bus_port, sizeof bus_port, "%u", op->other->row.bus_port);
-    TRY(provision_secret(op->admin, &(struct provision){.from = &op->other->endpoint, .to = &op->node->endpoint}));
+    TRY(provision_bus(op->admin, &(struct provision){.from = &op->other->endpoint, .to = &op->node->endpoint}));
     TRY(operation_provision(op, op->other, op->node));
     TRY(operation_send(op, op->node, NET_WORDS("MEET", numeric_address(op->other), port, bus_port)));
     e = operation_await(op, "joins the cluster", knows_both);

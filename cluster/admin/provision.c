@@ -97,7 +97,7 @@ static enum err copy_archive(const struct admin *a, const struct provision *p, c
     return e;
 }
 
-/* ---- The secret of the bus ---- */
+/* ---- The bus ---- */
 
 /* A node with another secret was set up for another cluster, or by mistake. */
 static enum err compare_secrets(const struct provision *p, const struct answer *wanted, const struct answer *present)
@@ -115,19 +115,40 @@ static enum err compare_secrets(const struct provision *p, const struct answer *
     return err_set(ERR_INVALID, "%s has a cluster-secret, but %s has none: remove it, or first run \"cairn-cluster secret\"", to, from);
 }
 
-static enum err align_secret(const struct admin *a, const struct provision *p, bool copies)
+static bool is_on(const struct answer *settings, const char *name)
+{
+    const struct answer *value = answer_field(settings, name);
+
+    return value != NULL && strcmp(answer_text(value), "yes") == 0;
+}
+
+static enum err compare_tls(const struct provision *p, const struct answer *wanted, const struct answer *present)
+{
+    const bool tls = is_on(wanted, "tls-cluster");
+
+    if (tls == is_on(present, "tls-cluster") || (is_on(wanted, "tls-cluster-optional") && is_on(present, "tls-cluster-optional")))
+        return OK;
+    return err_set(ERR_INVALID, "%s needs tls-cluster %s: restart it with the tls-cluster and tls-replication of %s",
+                   NET_ENDPOINT_TEXT(p->to), tls ? "yes" : "no", NET_ENDPOINT_TEXT(p->from));
+}
+
+static enum err align_bus(const struct admin *a, const struct provision *p, bool copies)
 {
     struct net_call calls[] = {{.to = *p->from, .login_is_optional = true}, {.to = *p->to, .login_is_optional = true}};
     enum err e;
 
-    for (size_t i = 0; i < 2; i++)
+    for (size_t i = 0; i < 2; i++) {
         NET_CALL_ADD(&calls[i], "CONFIG", "GET", "cluster-secret*");
+        NET_CALL_ADD(&calls[i], "CONFIG", "GET", "tls-cluster*");
+    }
     a->call(a->context, calls, 2);
     e = net_call_result(&calls[0]);
     if (e == OK)
         e = net_call_result(&calls[1]);
     if (e == OK)
         e = compare_secrets(p, net_call_reply(&calls[0], 0), net_call_reply(&calls[1], 0));
+    if (e == OK)
+        e = compare_tls(p, net_call_reply(&calls[0], 1), net_call_reply(&calls[1], 1));
     if (e == OK && copies)
         e = copy_settings(a, p, net_call_reply(&calls[0], 0), net_call_reply(&calls[1], 0));
     net_call_fini(&calls[0]);
@@ -135,14 +156,14 @@ static enum err align_secret(const struct admin *a, const struct provision *p, b
     return e;
 }
 
-enum err provision_check_secret(const struct admin *a, const struct provision *p)
+enum err provision_check_bus(const struct admin *a, const struct provision *p)
 {
-    return align_secret(a, p, false);
+    return align_bus(a, p, false);
 }
 
-enum err provision_secret(const struct admin *a, const struct provision *p)
+enum err provision_bus(const struct admin *a, const struct provision *p)
 {
-    return align_secret(a, p, true);
+    return align_bus(a, p, true);
 }
 
 /* ---- Users, as the lines of ACL LIST: "user NAME RULE ..." ---- */

@@ -15,11 +15,11 @@ struct provision {
 /* Copies and saves the users, the login between nodes, and the archive-* and sync-* settings. It deletes users that `from` lacks. */
 enum err provision_settings(const struct admin *a, const struct provision *p) WARN_UNUSED;
 
-/* Fails if `to` has a cluster-secret that `from` does not have, or if it cannot have that of `from`. It changes nothing. */
-enum err provision_check_secret(const struct admin *a, const struct provision *p) WARN_UNUSED;
+/* Fails if the nodes could not connect on the bus: `to` has another cluster-secret, cannot have any, or differs in tls-cluster. */
+enum err provision_check_bus(const struct admin *a, const struct provision *p) WARN_UNUSED;
 
 /* Makes the same check, and then copies and saves the secret. */
-enum err provision_secret(const struct admin *a, const struct provision *p) WARN_UNUSED;
+enum err provision_bus(const struct admin *a, const struct provision *p) WARN_UNUSED;
 
 /* Loads the function libraries of one master into another. */
 enum err provision_functions(const struct admin *a, const struct provision *p) WARN_UNUSED;

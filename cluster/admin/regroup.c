@@ -102,7 +102,7 @@ static enum err inspect_new_node(const struct change *c, struct entry *entry)
         info_text_number(info, "region_generation") > info_text_number(group, "region_generation"))
         return err_set(ERR_INVALID, "%s was promoted outside this group: start it with an empty data directory", ADDRESS_OF(entry->node));
     if (!is_connected(entry->node))
-        TRY(provision_check_secret(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &entry->node->endpoint}));
+        TRY(provision_check_bus(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &entry->node->endpoint}));
     NET_CALL_ADD(&call, "CONFIG", "GET", "group-witnesses");
     c->admin->call(c->admin->context, &call, 1);
     e = net_call_result(&call);
@@ -326,7 +326,7 @@ static enum err apply_list(const struct change *c)
         return OK;
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
         if (e->joins && !is_connected(e->node))
-            TRY(provision_secret(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &e->node->endpoint}));
+            TRY(provision_bus(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &e->node->endpoint}));
         if (e->joins && !e->node->row.is_in_sync)
             TRY(operation_provision(&(struct operation){.admin = c->admin, .census = c->census}, c->master, e->node));
         if (e->is_listed && e->node != c->master)
