@@ -45,7 +45,7 @@ static enum err run_init(struct run *r, struct bus_change *c)
     for (struct member *m = r->members; m < r->end; m++) {
         m->address = &c->nodes[m - r->members];
         TRY(ADMIN_ASK(r->admin, m->address, &m->settings, "CONFIG", "GET", "cluster-se*", "tls-cluster*", "tls-replication", "*port"));
-        if (setting_of(m, "cluster-secret") == NULL || setting_of(m, "tls-cluster") == NULL)
+        if (setting_of(m, "cluster-secret") == NULL || setting_of(m, "tls-cluster") == NULL || setting_of(m, "tls-replication") == NULL)
             return err_set(ERR_INVALID, "%s is not Cairn, or its version is too old for this change", NET_ENDPOINT_TEXT(m->address));
     }
     return OK;
@@ -209,8 +209,8 @@ static enum err require_ports(const struct member *m, const char *value)
     return OK;
 }
 
-/* The old links are still in use, but a node with an unusable certificate could not replace one that breaks. */
-static enum err switch_back(const struct run *r, enum err e)
+/* Gives these nodes their former value of a directive, and returns the error `e` with its text. */
+static enum err switch_back(const struct run *r, const struct member *first, size_t count, const char *name, enum err e)
 {
     char why[NET_CALL_PROBLEM_SIZE];
 
@@ -218,9 +218,9 @@ static enum err switch_back(const struct run *r, enum err e)
     r->change->announce("Go back to the former links.");
     if (r->change->is_undoing != NULL)
         *r->change->is_undoing = true;
-    for (const struct member *m = r->members; m < r->end; m++)
-        if (!m->is_done && set_on(r, m, "tls-cluster", setting_of(m, "tls-cluster")) != OK)
-            admin_warn(r->admin, "tls-cluster was not set back: %s", err_text());
+    for (const struct member *m = first; m < first + count; m++)
+        if (set_on(r, m, name, setting_of(m, name)) != OK)
+            admin_warn(r->admin, "%s was not set back: %s", name, err_text());
     if (r->change->is_undoing != NULL)
         *r->change->is_undoing = false;
     return err_set(e, "%s", why);
@@ -228,6 +228,7 @@ static enum err switch_back(const struct run *r, enum err e)
 
 struct replica_state {
     bool is_master, is_connected, is_in_sync;
+    char error[NET_CALL_PROBLEM_SIZE / 2];
 };
 
 static enum err ask_replica(const struct run *r, const struct member *m, struct replica_state *out)
@@ -238,25 +239,38 @@ static enum err ask_replica(const struct run *r, const struct member *m, struct 
     out->is_master = info_text_is(buf_slice(&info.text), "role", "master");
     out->is_connected = info_text_is(buf_slice(&info.text), "master_link_status", "up");
     out->is_in_sync = info_text_is(buf_slice(&info.text), "sync_is_member", "1");
+    info_text_copy(out->error, sizeof out->error, info_text_field(buf_slice(&info.text), "master_link_last_error"));
     answer_free(&info);
     return OK;
 }
 
-/* Replicas reconnect one at a time, so that a synchronous master keeps enough of them. */
+static enum err await_replica(const struct run *r, const struct member *m, bool was_in_sync)
+{
+    struct waiter w = {.admin = r->admin, .patience_ms = RENEWAL_MS};
+    struct replica_state now = {0};
+
+    while (!now.is_master && (!now.is_connected || (was_in_sync && !now.is_in_sync))) {
+        TRY(waiter_pause(&w, "%s connects to the other port of its master%s%s", NET_ENDPOINT_TEXT(m->address),
+                         now.error[0] != '\0' ? ": " : "", now.error));
+        TRY(ask_replica(r, m, &now));
+        if (now.is_connected) /* catching up may take longer than connecting */
+            w.patience_ms = 0;
+    }
+    return OK;
+}
+
+/* Replicas reconnect one at a time, so that a synchronous master keeps enough of them. A firewall may still block the other port. */
 static enum err switch_replication(const struct run *r, const struct member *m, const char *value)
 {
-    struct waiter w = {.admin = r->admin};
-    struct replica_state before, now = {0};
+    struct replica_state before;
+    enum err e;
 
     if (r->change->simulate || setting_is(m, "tls-replication", value))
         return OK;
     TRY(ask_replica(r, m, &before));
     TRY(set_on(r, m, "tls-replication", value));
-    while (before.is_connected && !now.is_master && (!now.is_connected || (before.is_in_sync && !now.is_in_sync))) {
-        TRY(waiter_pause(&w, "%s connects to the other port of its master", NET_ENDPOINT_TEXT(m->address)));
-        TRY(ask_replica(r, m, &now));
-    }
-    return OK;
+    e = before.is_connected ? await_replica(r, m, before.is_in_sync) : OK;
+    return e == OK ? OK : switch_back(r, m, 1, "tls-replication", e);
 }
 
 static enum err change_tls(const struct run *r, bool on)
@@ -273,8 +287,8 @@ static enum err change_tls(const struct run *r, bool on)
     r->change->announce("Let all nodes accept bus links with and without TLS.");
     TRY(set_on_all(r, "tls-cluster-optional", "yes"));
     r->change->announce(on ? "Renew all bus links with TLS." : "Renew all bus links without TLS.");
-    if ((e = switch_all(r, "tls-cluster", value)) != OK)
-        return switch_back(r, e);
+    if ((e = switch_all(r, "tls-cluster", value)) != OK) /* with a bad certificate, an old link that breaks could not be replaced */
+        return switch_back(r, r->members, r->change->count, "tls-cluster", e);
     r->change->announce("Reconnect the replicas, one at a time.");
     for (const struct member *m = r->members; m < r->end; m++)
         TRY(switch_replication(r, m, value));

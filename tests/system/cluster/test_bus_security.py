@@ -272,6 +272,20 @@ def _() -> None:
         says(tool("config", c.nodes[0].address, "set", "tls-cluster-optional", "no", status=1), "cairn-cluster tls")
         tool("tls", c.nodes[0].address, "on")
         equal(field(c.nodes, "bus_open"), {"0"})
+        says(tool("add", c.nodes[0].address, c.add_server().address, status=1), "needs tls-cluster yes")
+
+
+@test("a replica that cannot reach its master's TLS port goes back to the plain one, however often the change is tried")
+def _() -> None:
+    with with_tls_ports(cluster(2, create=False, cluster_announce_tls_port=free_port()), certificate()) as c:
+        tool("create", *[node.address for node in c.nodes], "--shards", 1)
+        replica = next(node for node in c.nodes if node is not c.owner(0))
+        for _ in range(2):
+            says(tool("tls", replica.address, "on", "--timeout", 2, status=1), "Go back to the former links")
+            wait_until(lambda: replica.info("replication")["master_link_status"] == "up", what="the replica is connected again")
+        for node in c.nodes:
+            must(node, "CONFIG", "SET", "cluster-announce-tls-port", 0)
+        tool("tls", replica.address, "on")
 
 
 @test("a certificate that the other nodes refuse stops the change to TLS without disturbing clients")
