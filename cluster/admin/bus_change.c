@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "cluster/admin/info_text.h"
 #include "cluster/admin/waiter.h"
-#include "cluster/bus_secret.h"
+#include "cluster/model/bus_secret.h"
 
 enum { RENEWAL_MS = 20000 };
 

@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "cluster/bus_secret.h"
+#include "cluster/model/bus_secret.h"
 
 enum { BUS_KEY_BYTES = 32, BUS_NONCE_BYTES = 32, BUS_TAG_BYTES = 16 };
 

@@ -3,7 +3,7 @@
  */
 #include "server/conf/bus_directives.h"
 
-#include "cluster/bus_secret.h"
+#include "cluster/model/bus_secret.h"
 #include "server/conf/config_priv.h"
 #include "server/conf/shape.h"
 

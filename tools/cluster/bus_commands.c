@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "cluster/admin/bus_change.h"
 #include "cluster/admin/info_text.h"
-#include "cluster/bus_secret.h"
+#include "cluster/model/bus_secret.h"
 #include "tools/cluster/commands.h"
 
 #include <openssl/rand.h>

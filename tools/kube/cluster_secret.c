@@ -6,7 +6,7 @@
 #include "tools/kube/cluster_secret.h"
 
 #include "cluster/admin/bus_change.h"
-#include "cluster/bus_secret.h"
+#include "cluster/model/bus_secret.h"
 #include "tools/cluster/session.h"
 
 #include <openssl/hmac.h>

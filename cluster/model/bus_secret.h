@@ -1,8 +1,8 @@
 /*
  * bus_secret.h - what the server and the tools accept as a cluster-secret.
  */
-#ifndef CAIRN_CLUSTER_BUS_SECRET_H
-#define CAIRN_CLUSTER_BUS_SECRET_H
+#ifndef CAIRN_CLUSTER_MODEL_BUS_SECRET_H
+#define CAIRN_CLUSTER_MODEL_BUS_SECRET_H
 
 #include "base/err.h"
 
