@@ -31,7 +31,7 @@
 
 enum {
     SILENCE_MS = 2000,      /* how long the check waits for a silent address or node */
-    HANDOVER_MIN_MS = 5000, /* how long a replica is asked to take over, if the node timeout is shorter */
+    HANDOVER_ASK_MS = 5000, /* how long a replica is asked to take over */
     HANDOVER_END_MS = 5000, /* the replica then gives up its last attempt */
     VERSIONS_PER_MS = 1 << 10,
 };
@@ -264,12 +264,11 @@ static bool is_ahead(const struct cluster *c, const struct node *n)
 static struct node *best_successor(const struct cluster *c, msec_t extra_ms)
 {
     const struct identity_state *s = c->identity;
-    const msec_t ask_ms = c->config.node_timeout_ms > HANDOVER_MIN_MS ? c->config.node_timeout_ms : HANDOVER_MIN_MS;
     struct node *best = NULL;
 
     if (!s->is_checking || !node_is_voter(c->myself) || c->failover->stepdown.lost || identity_has_bug(c, IDENTITY_BUG_REPLICA_IGNORED))
         return NULL;
-    if (s->handover_at != 0 && c->now - s->handover_at > ask_ms + extra_ms)
+    if (s->handover_at != 0 && c->now - s->handover_at > HANDOVER_ASK_MS + extra_ms)
         return NULL;
     for (size_t i = 1; i < c->node_count; i++)
         if (is_ahead(c, c->nodes[i]) && (best == NULL || c->nodes[i]->identity.note.log_end > best->identity.note.log_end))
@@ -496,6 +495,8 @@ void self_check_run(struct cluster *c, enum cluster_event_type type)
         else if (s->is_checking)
             begin_probe(c);
     }
+    if (!node_is_master(c->myself)) /* if it is promoted later, the longer log of its former master has been given up on purpose */
+        memset(s->histories, 0, sizeof s->histories);
     if (type == CLUSTER_EVENT_TICK && c->now - s->probe.began >= SILENCE_MS && !c->stood_still) {
         end_probe(c);
         if (self_check_is_misplaced(c))

@@ -164,6 +164,20 @@ def rollback_group() -> None:
         expect_rollback_survived(group.nodes, False)
 
 
+@test("a replica that is promoted right after its start does not hand back to the former master with the longer log")
+def promoted_while_checking() -> None:
+    with shard(2, False) as (master, replica):
+        wait_for_replicas([serving_master([master]), replica])
+        replica.stop()
+        must(master, "SET", "given-up", 1)
+        master.kill()
+        replica.start()
+        wait_until(lambda: ask(replica, "CLUSTER", "FAILOVER", "TAKEOVER") == "OK", 30, "the replica takes over")
+        wait_field(master.start(), "master_link_status", "up")
+        equal(ask(serving_master([replica]), "EXISTS", "given-up"), "0")
+        true("Asking replica" not in replica.log_tail(1000), "the new master has not tried to hand over")
+
+
 @test("a master whose directory has moved to another address rejoins, and the old directory then counts as a copy")
 def moved() -> None:
     with shard(2, True) as (master, replica):
