@@ -21,6 +21,8 @@ static inline enum err bus_secret_check(const char *secret)
     if (size < BUS_SECRET_BYTES_MIN || size > BUS_SECRET_BYTES_MAX)
         return err_set(ERR_INVALID, "a secret must have %d to %d bytes; `openssl rand -hex 32` makes a good one", BUS_SECRET_BYTES_MIN,
                        BUS_SECRET_BYTES_MAX);
+    if (secret[0] == ' ' || secret[size - 1] == ' ') /* it would be lost when the secret is pasted into a configuration file */
+        return err_set(ERR_INVALID, "a secret must not begin or end with a space");
     for (size_t i = 0; i < size; i++)
         if ((unsigned char)secret[i] < ' ' || secret[i] == '\x7f')
             return err_set(ERR_INVALID, "a secret must not contain a line break or another control character");

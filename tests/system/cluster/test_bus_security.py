@@ -23,7 +23,7 @@ from harness.runner import equal, skip, test, true
 from harness.server import REDIS, SUBJECT, Server, free_port, must, subject_is_redis, wait_until
 
 MARK = "s3cr3t"
-FIRST, SECOND, AWKWARD = f"first-{MARK}-0123456789", f"second-{MARK}-0123456789", f"#a \"quoted\" \\ {MARK} with 'wörds' "
+FIRST, SECOND, AWKWARD = f"first-{MARK}-0123456789", f"second-{MARK}-0123456789", f"#a \"quoted\" \\ {MARK} with 'wörds'"
 
 
 def cluster(count: int = 3, **options: Any) -> Cluster:
@@ -194,7 +194,7 @@ def _() -> None:
                 done = subprocess.run([SUBJECT, "--check-config", name, secret], capture_output=True, text=True)
                 equal(done.returncode, 1)
                 says(done.stdout + done.stderr, "a secret must")
-        for secret in ("", FIRST + "\n"):
+        for secret in ("", FIRST + "\n", FIRST + " "):
             says(tool("secret", seed.address, "set", secret, status=1), "a secret must")
         says(tool("secret", seed.address, FIRST, status=2), "expected generate")
         says(tool("config", seed.address, "set", "timeout", 0, "cluster-secret", FIRST, status=1), "nothing was changed")
