@@ -44,6 +44,7 @@ struct catalog_run {
     bool shortened; /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
     struct archive_notes notes;
     msec_t *moved_ms; /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
+    msec_t moves_from_ms, moves_to_ms; /* outside this time, its shard had the slots with which the notes begin */
 };
 
 struct catalog_backup {

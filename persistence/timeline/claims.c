@@ -213,6 +213,7 @@ static void stand_in(struct claims *c, const struct catalog_run *r)
     const struct archive_changes *changes = &r->notes.changes;
     struct claim judged = {.history = CATALOG_NONE};
     uint8_t first_states[SLOTS] = {0};
+    const bool among_moves = r->moved_ms != NULL && r->moves_from_ms <= c->time_ms && c->time_ms <= r->moves_to_ms;
     bool is_successor = false, covers = false;
     lsn_t end;
 
@@ -232,7 +233,7 @@ static void stand_in(struct claims *c, const struct catalog_run *r)
         }
         if (!is_successor)
             continue;
-        best->has_left |= best->state != first_states[slot] || (r->moved_ms != NULL && r->moved_ms[slot] > best->until_ms);
+        best->has_left |= best->state != first_states[slot] || (among_moves && r->moved_ms[slot] > best->until_ms);
         best->cut_off |= !covers;
         if (covers && !best->has_left && reaches(c, r->run.reached_ms))
             *best = (struct claim){.run = r, .history = r->history, .until_ms = r->run.reached_ms, .state = best->state};

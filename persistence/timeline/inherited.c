@@ -13,7 +13,7 @@
 #include "persistence/frame.h"
 #include "persistence/timeline/generations.h"
 
-enum { SEARCHED_BYTES_MAX = 256 << 20, FIRST_MARK_MS_MAX = 1000 };
+enum { SEARCHED_BYTES_MAX = 256 << 20, MARKS_APART_MS_MAX = 1000 };
 
 /* Takes the text up to the first of some characters from the front, and skips that character. */
 static struct slice take_until(struct slice *text, const char *ends)
@@ -72,7 +72,7 @@ static bool look_at_fork(void *context, const struct frame *f)
     while (frame_walk_next(&walk, &effect))
         if (inherited_parse_holdings(walk.text, &generation, &served))
             generations_note(h, (struct archive_generation){.number = generation, .since_ms = h->first_frame_ms});
-    return f->head.time_ms < h->first_frame_ms + FIRST_MARK_MS_MAX;
+    return f->head.time_ms < h->first_frame_ms + MARKS_APART_MS_MAX;
 }
 
 static enum err forks_read(struct catalog *c, const struct catalog_run *r)
@@ -99,6 +99,8 @@ struct move_search {
     msec_t all_moved_ms; /* the last sign of a move of unknown slots */
     uint64_t bytes;
     uint64_t served; /* a digest of the slots in the last holdings; 0: none so far */
+    uint64_t first_served;
+    msec_t steady_ms; /* until then, holdings with the first digest have followed each other without a pause */
 };
 
 static void move_note(struct catalog_run *r, unsigned slot, msec_t time_ms)
@@ -107,6 +109,20 @@ static void move_note(struct catalog_run *r, unsigned slot, msec_t time_ms)
         r->moved_ms = xcalloc(SLOTS, sizeof *r->moved_ms);
     if (time_ms > r->moved_ms[slot])
         r->moved_ms[slot] = time_ms;
+    if (time_ms > r->moves_to_ms)
+        r->moves_to_ms = time_ms;
+}
+
+/* A master drops a slot from the served ones before another may have it. Its keys are deleted only afterwards. */
+static void holdings_note(struct move_search *s, uint64_t served, msec_t time_ms)
+{
+    if (s->served != 0 && s->served != served)
+        s->all_moved_ms = time_ms;
+    if (s->served == 0)
+        s->first_served = served;
+    if (s->all_moved_ms == 0 && s->run->moved_ms == NULL && (s->served == 0 || time_ms - s->steady_ms <= MARKS_APART_MS_MAX))
+        s->steady_ms = time_ms;
+    s->served = served;
 }
 
 static bool look_for_moves(void *context, const struct frame *f)
@@ -125,9 +141,7 @@ static bool look_for_moves(void *context, const struct frame *f)
             if (cause != CAUSE_CLIENT && effect.slot < SLOTS)
                 move_note(s->run, effect.slot, f->head.time_ms);
         } else if (!cause_parse(walk.text, &cause) && inherited_parse_holdings(walk.text, &generation, &served)) {
-            if (s->served != 0 && s->served != hash_sum(served))
-                s->all_moved_ms = f->head.time_ms;
-            s->served = hash_sum(served);
+            holdings_note(s, hash_sum(served), f->head.time_ms);
         }
     }
     s->bytes += f->bytes.size;
@@ -149,6 +163,8 @@ static enum err moves_read(const struct catalog *c, struct catalog_run *r)
         e = catalog_frames(c, r, from, look_for_moves, &s);
     if (e != OK || s.bytes > SEARCHED_BYTES_MAX)
         s.all_moved_ms = s.noted_ms;
+    else if (s.first_served == s.served)
+        r->moves_from_ms = s.steady_ms;
     for (unsigned slot = 0; slot < SLOTS && s.all_moved_ms != 0; slot++)
         move_note(r, slot, s.all_moved_ms);
     return e == ERR_IO ? e : OK;
