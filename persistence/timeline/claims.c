@@ -355,12 +355,12 @@ static void ended_claim_explain(struct claims *c, unsigned slot)
         (void)timestamp_format(best->until_ms, time);
     if (lived_on(c, best))
         lack_add(c->lacks, slot, LACK_NO_OWNER,
-                 "slot %u had moved to a master whose log of that time is not archived: set archive-repository on all nodes", slot);
+                 "slot %u had moved to a master whose log of that time is not archived: it stopped too soon, or has no archive-repository",
+                 slot);
     else if (best->run == NULL && c->catalog->histories[best->history].last_run == NULL)
         lack_add(c->lacks, slot, LACK_NO_OWNER, "no log of the master of slot %u was archived: set archive-repository on all nodes", slot);
     else if (best->cut_off)
-        lack_add(c->lacks, slot, LACK_TAKEOVER, "the log of the master of slot %u is archived until %s UTC only, and " TAKEOVER_DOUBT, slot,
-                 time);
+        lack_add(c->lacks, slot, LACK_TAKEOVER, "the archive of the master of slot %u ends earlier, and " TAKEOVER_DOUBT, slot);
     else
         lack_add(c->lacks, slot, LACK_NOT_YET, "the log of the master of slot %u is archived until %s UTC only%s", slot, time,
                  best->has_left ? ", and the slot may have moved since" : "");

@@ -159,7 +159,7 @@ static bool is_usual_end(const struct catalog *c, size_t owner, const struct ran
 }
 
 /* Returns ERR_AGAIN if the end of the archive, from end->from_ms on, is incomplete only in the usual way. */
-static enum err end_check(const struct catalog *c, size_t owner, struct judge *judge, struct range *end)
+static enum err end_check(const struct catalog *c, size_t owner, struct judge *judge, struct range *end, bool *settled)
 {
     const struct question q = question_at(c, owner, end->from_ms);
     struct verdict v;
@@ -170,6 +170,7 @@ static enum err end_check(const struct catalog *c, size_t owner, struct judge *j
     complete = verdict_at(judge, &q, &v);
     sources_free(&v.sources);
     end->lack = v.lacks.first;
+    *settled &= memchr(v.lacks.of_slot, LACK_NO_OWNER, SLOTS) == NULL;
     if (complete)
         return OK;
     return is_usual_end(c, owner, end) ? ERR_AGAIN : err_set(ERR_NOT_FOUND, "%s", v.lacks.reason);
@@ -185,8 +186,7 @@ enum err ranges_check_present(const struct catalog *c, size_t owner, bool *settl
     *settled = true;
     for (size_t i = ranges_moments(c, owner, &moments); i > 1 && e == ERR_AGAIN; i--) {
         end.from_ms = moments[i - 2];
-        e = end_check(c, owner, judge, &end);
-        *settled &= end.lack != LACK_NO_OWNER;
+        e = end_check(c, owner, judge, &end, settled);
     }
     free(moments);
     judge_free(judge);

@@ -418,6 +418,24 @@ static enum err moment_find(struct planning *p)
     return e;
 }
 
+/* The moment is complete, but it is not the last one that the operator may expect. */
+static void warn_of_handover(const struct planning *p)
+{
+    for (size_t i = 0; i < p->plan->sources.count; i++) {
+        const struct source *s = &p->plan->sources.all[i];
+        const struct catalog_run *last = s->until.wanted ? p->c->histories[s->history].last_run : NULL;
+        bool is_continued = false;
+
+        for (size_t k = 0; k < p->c->history_count; k++)
+            is_continued |= p->c->histories[k].parent == s->history;
+        if (last != NULL && last->notes.stepped_down && !is_continued) {
+            fprintf(stderr, "warning: a master was replaced by one that has not archived here, so later writes are not restored. If the "
+                            "other region has a repository of its own, use that one\n");
+            return;
+        }
+    }
+}
+
 /* ---- All of it ---- */
 
 static enum err entry_check(const struct planning *p)
@@ -454,6 +472,8 @@ static enum err choose(struct planning *p)
     p->judge = judge_new(p->c, p->owner);
     e = moment_find(p);
     judge_free(p->judge);
+    if (e == OK && (p->plan->until.latest || p->plan->until.time_ms == INT64_MAX) && p->plan->until.position == UINT64_MAX)
+        warn_of_handover(p);
     if (e == OK && p->plan->until.before_flush && p->plan->backup->cluster)
         recent_warn_of_flushes(p->c, p->owner, &p->plan->until);
     return e;
