@@ -58,6 +58,17 @@ static bool has_forgotten(const struct catalog *c, const struct catalog_run *wit
     return true;
 }
 
+/* Holdings also cease during a pause, so their end counts only if it hides nothing newer. */
+static bool has_lost_standby(const struct catalog *c, size_t witness, size_t promoted)
+{
+    const struct catalog_history *w = &c->histories[witness];
+
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].seen_ms >= w->unmarked_ms && catalog_descends(c, i, promoted, &(lsn_t){0}))
+            return false;
+    return went_on(c, witness, promoted, w->unmarked_ms);
+}
+
 static bool is_refuted(const struct catalog *c, size_t promoted)
 {
     const struct catalog_history *h = &c->histories[promoted];
@@ -65,7 +76,8 @@ static bool is_refuted(const struct catalog *c, size_t promoted)
     if (h->generation.number == c->options.ignored_generation)
         return true;
     for (size_t i = 0; i < c->history_count; i++)
-        if (c->histories[i].generation.number != 0 && went_on(c, i, promoted, c->histories[i].generation.confirmed_ms))
+        if (c->histories[i].generation.number != 0 && (went_on(c, i, promoted, c->histories[i].generation.confirmed_ms) ||
+                                                       (c->histories[i].unmarked_ms != 0 && has_lost_standby(c, i, promoted))))
             return true;
     for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++)
         if (r->notes.changes.count > 0 && generations_differ(&c->histories[r->history], h) && has_forgotten(c, r, h) &&

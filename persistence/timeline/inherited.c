@@ -170,6 +170,44 @@ static enum err moves_read(const struct catalog *c, struct catalog_run *r)
     return e == ERR_IO ? e : OK;
 }
 
+/* ---- The end of a standby ---- */
+
+struct last_frames {
+    msec_t frame_ms, mark_ms;
+};
+
+static bool look_for_marks(void *context, const struct frame *f)
+{
+    struct last_frames *last = context;
+    struct frame_walk walk = frame_walk_begin(f);
+    struct journal_effect effect;
+
+    last->frame_ms = f->head.time_ms;
+    while (frame_walk_next(&walk, &effect))
+        if (journal_kind_of(&effect) == JOURNAL_MARK && inherited_parse_holdings(walk.text, &(uint64_t){0}, &(struct slice){0}))
+            last->mark_ms = f->head.time_ms;
+    return true;
+}
+
+/* A group of version 0.8 has left one sign of the removal of its standby: its log went on without holdings. */
+static enum err end_read(const struct catalog *c, struct catalog_history *h)
+{
+    const struct catalog_run *r = h->last_run;
+    struct last_frames last = {.mark_ms = catalog_began_ms(h)};
+    bool has_outlived = false;
+    lsn_t from;
+
+    for (size_t i = 0; i < c->history_count; i++)
+        has_outlived |= generations_differ(h, &c->histories[i]) && c->histories[i].seen_ms < h->seen_ms;
+    if (!has_outlived || r == NULL || h->group_id == NULL || r->notes.stepped_down)
+        return OK;
+    TRY(catalog_position_at(c, r, r->run.reached_ms - MARKS_APART_MS_MAX, &from));
+    TRY(catalog_frames(c, r, from, look_for_marks, &last));
+    if (last.frame_ms > last.mark_ms && r->run.reached_ms - last.mark_ms > MARKS_APART_MS_MAX)
+        h->unmarked_ms = last.frame_ms;
+    return OK;
+}
+
 enum err inherited_read(struct catalog *c)
 {
     for (size_t i = 0; i < c->run_count; i++) {
@@ -177,5 +215,8 @@ enum err inherited_read(struct catalog *c)
         if (c->runs[i].notes.changes.count > 0 && !c->options.outline)
             TRY(moves_read(c, &c->runs[i]));
     }
+    for (size_t i = 0; i < c->history_count; i++)
+        if (end_read(c, &c->histories[i]) == ERR_IO)
+            return ERR_IO;
     return OK;
 }

@@ -1,5 +1,5 @@
 /*
- * inherited.h - reads what the notes of a run cannot say: what happened in the part of its log that earlier masters wrote.
+ * inherited.h - reads what the notes of a run cannot say, above all what happened in the part of its log that earlier masters wrote.
  */
 #ifndef CAIRN_PERSISTENCE_TIMELINE_INHERITED_H
 #define CAIRN_PERSISTENCE_TIMELINE_INHERITED_H

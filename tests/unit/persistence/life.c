@@ -47,6 +47,7 @@ struct region {
     unsigned owner[LIFE_RANGES];
     uint64_t epoch;
     struct archive_generation generation;
+    bool is_alone;               /* it has no standby any more */
     unsigned site, standby_site; /* a part of the node ids */
 };
 
@@ -139,7 +140,7 @@ static void append_holdings(struct life *l, struct region *r, unsigned shard)
 
     snprintf(text, sizeof text, "*2\r\n$4\r\nPING\r\n$0\r\ncairn-holds %" PRIu64 ".1.1=%u\r\n", r->generation.number,
              l->o.version_0_8 ? ranges_of(r, shard) : 0);
-    append(l, &r->shards[shard], slice_str(text), 0, NULL);
+    append(l, &r->shards[shard], r->is_alone ? cause_mark(CAUSE_CLIENT) : slice_str(text), 0, NULL);
 }
 
 /* ---- The repository ---- */
@@ -521,13 +522,18 @@ static void promote_and_discard(struct life *l)
     archive_all(l, &l->active);
     local_events(l, &l->other, below(l, 2));
     l->other_runs = false;
+    l->active.is_alone = l->o.group && l->o.version_0_8; /* a new standby would hide the only sign of the removal */
+    if (l->active.is_alone) {
+        pass(l, SILENT_TICKS);
+        archive_all(l, &l->active);
+    }
 }
 
 void life_go_on(struct life *l)
 {
     static void (*const events[])(struct life *) = {switch_over, switch_over, promote, promote_and_discard};
 
-    if (below(l, 3) == 0)
+    if (below(l, 3) == 0 && !l->active.is_alone)
         events[below(l, sizeof events / sizeof *events)](l);
     else
         local_events(l, &l->active, 1);

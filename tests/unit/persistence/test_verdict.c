@@ -233,6 +233,12 @@ START_TEST(verdict__is_exact_for_a_group_with_a_repository_for_each_region)
 }
 END_TEST
 
+START_TEST(verdict__is_exact_for_a_group_of_version_0_8)
+{
+    check_lives((struct life_options){.group = true, .version_0_8 = true}, 50);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -246,5 +252,6 @@ int main(void)
     tcase_add_test(tests, verdict__is_exact_for_a_group_whose_masters_all_archive);
     tcase_add_test(tests, verdict__is_never_wrong_for_a_group_whose_archive_fails);
     tcase_add_test(tests, verdict__is_exact_for_a_group_with_a_repository_for_each_region);
+    tcase_add_test(tests, verdict__is_exact_for_a_group_of_version_0_8);
     return suite_run("verdict", tests);
 }
