@@ -292,3 +292,20 @@ unsigned report_reachable_standby_nodes(const struct cluster *c)
         count += node_is_standby(c->nodes[i]) && !node_is(c->nodes[i], NODE_PFAIL | NODE_FAIL | NODE_NOADDR);
     return count;
 }
+
+msec_t report_standby_silence_ms(const struct cluster *c)
+{
+    msec_t longest_ms = 0;
+
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (!node_is_standby(n))
+            continue;
+        if (n->in == NULL || n->generation != c->generation || node_is(n, NODE_PFAIL | NODE_FAIL | NODE_NOADDR))
+            return -1;
+        if (c->now - n->answered > longest_ms)
+            longest_ms = c->now - n->answered;
+    }
+    return longest_ms;
+}

@@ -8,7 +8,7 @@
  *   stepped-down yes|no           it has become a replica since
  *   interval <seconds>            how often it archives
  *   generation <n> <unix ms>      with regions: struct archive_generation
- *   confirmed <unix ms>           its standby region was removed at this time
+ *   confirmed <unix ms>           it has removed its standby region, or has found that a promotion was undone
  *   group <40 hex>                in a replica group: its id. Such notes have none of the next three lines
  *   node <40 hex>                 in a cluster: its node id
  *   peer <40 hex>                 for each other node that it knew while it had slots

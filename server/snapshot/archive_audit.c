@@ -30,6 +30,7 @@ enum restorable { RESTORABLE_UNKNOWN = -1, RESTORABLE_NO, RESTORABLE_YES }; /* a
 struct result {
     enum restorable restorable;
     bool is_gap;      /* it is not restorable although there is a backup */
+    bool is_replaced; /* the repository shows a promotion of the other region */
     bool settled;     /* it is restorable, and no later audit is needed to be sure */
     msec_t backup_ms; /* the newest backup that had been reported before the audit */
     char problem[LACK_REASON_MAX];
@@ -41,6 +42,7 @@ struct archive_audit {
     /* The thread's own */
     struct archive_place place;
     msec_t ended_ms, retry_ms;
+    uint64_t standby_returns;
     /* Under lock */
     pthread_mutex_t lock;
     bool archives, has_news;
@@ -60,7 +62,7 @@ static void judge_own(const struct catalog *c, const char *replid, struct result
     enum err e;
 
     r->restorable = RESTORABLE_UNKNOWN;
-    r->settled = r->is_gap = false;
+    r->settled = r->is_gap = r->is_replaced = false;
     snprintf(r->problem, sizeof r->problem, "%s", c->log_damage != NULL ? c->log_damage : "");
     if (c->log_damage != NULL || h == NULL || h->last_run == NULL)
         return;
@@ -68,7 +70,8 @@ static void judge_own(const struct catalog *c, const char *replid, struct result
         r->settled = true;
         return;
     }
-    if (h->superseded_ms != 0)
+    r->is_replaced = h->superseded_ms != 0;
+    if (r->is_replaced)
         e = err_set(ERR_INVALID, "the other region has been promoted, so restores ignore this one");
     else
         e = ranges_check_present(c, h->owner, &r->settled);
@@ -158,12 +161,16 @@ static void publish(struct archive_audit *a, struct result *r)
 /* Returns how long it has worked. */
 static msec_t look(struct archive_audit *a)
 {
-    const bool is_first_master = slot_record_is_first_master(snapshots_slot_record(node_snapshots(a->node)));
+    struct slot_record *record = snapshots_slot_record(node_snapshots(a->node));
+    const bool is_first_master = slot_record_is_first_master(record);
+    const uint64_t standby_returns = slot_record_standby_returns(record);
     const msec_t began_ms = clock_steady_ms();
     struct result r = {.backup_ms = newest_backup_ms(a)};
     uint64_t era;
 
     pthread_mutex_lock(&a->lock);
+    a->has_news |= is_first_master && standby_returns != a->standby_returns;
+    a->standby_returns = standby_returns;
     if (!is_due(a, r.backup_ms, is_first_master)) {
         pthread_mutex_unlock(&a->lock);
         return 0;
@@ -173,6 +180,8 @@ static msec_t look(struct archive_audit *a)
     era = a->era;
     pthread_mutex_unlock(&a->lock);
     audit(a, &r);
+    if (r.is_replaced)
+        slot_record_dispute(record);
     a->ended_ms = clock_steady_ms();
     pthread_mutex_lock(&a->lock);
     if (era == a->era && !node_is_replica(a->node) && !background_is_stopping(&a->thread))

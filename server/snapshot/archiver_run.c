@@ -135,7 +135,7 @@ static enum err notes_open(struct archiver *a, const struct archive_run *run)
 static void generation_add(struct archiver *a)
 {
     struct archive_generation generation = slot_record_generation(record_of(a));
-    msec_t removed_ms = slot_record_standby_removed_ms(record_of(a));
+    msec_t confirmed_ms = slot_record_confirmed_ms(record_of(a));
 
     if (a->notes.stepped_down || node_is_replica(a->node))
         return;
@@ -143,8 +143,8 @@ static void generation_add(struct archiver *a)
         a->notes.generation = (struct archive_generation){.number = generation.number, .since_ms = generation.since_ms};
         a->notes_saved = false;
     }
-    if (removed_ms > a->notes.generation.confirmed_ms) {
-        a->notes.generation.confirmed_ms = removed_ms;
+    if (confirmed_ms > a->notes.generation.confirmed_ms) {
+        a->notes.generation.confirmed_ms = confirmed_ms;
         a->notes_saved = false;
     }
 }

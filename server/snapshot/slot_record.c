@@ -18,7 +18,7 @@
 
 enum { PENDING_MAX = ARCHIVE_CHANGES_MAX / 4 };
 enum { CATCH_UP_MS = 2000 }; /* the time that a process needs after a stall to hear of a failover */
-enum { CLOCKS_APART_MS_MAX = 60000 };
+enum { CLOCKS_APART_MS_MAX = 60000, IN_FLIGHT_MS_MAX = 1000 };
 
 struct slot_record {
     void (*wake)(void *context); /* set once; NULL: there is no archiver */
@@ -27,9 +27,10 @@ struct slot_record {
     char node[ARCHIVE_NODE_ID_BYTES + 1];
     struct buf peers;
     struct archive_generation generation;
-    bool has_standby, is_first_master;
-    msec_t standby_removed_ms;
-    msec_t standby_reached_ms; /* since when every standby node has been reachable; 0: one is not */
+    bool has_standby, standby_is_reached, is_first_master;
+    msec_t confirmed_ms;
+    msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
+    uint64_t standby_returns;
     uint8_t base[SLOTS], now[SLOTS];
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
@@ -134,8 +135,6 @@ void slot_record_contact(struct slot_record *r, bool unheard, msec_t stall_ms)
     (void)doubt_update(r, now_ms);
     r->news |= r->replaceable && r->unheard && !unheard;
     r->unheard = unheard;
-    if (now_ms - r->ticked_ms > r->stall_ms) /* what it knows of the standby is outdated */
-        r->standby_reached_ms = 0;
     r->ticked_ms = now_ms;
     r->stall_ms = stall_ms > CATCH_UP_MS ? stall_ms : CATCH_UP_MS;
     pthread_mutex_unlock(&r->lock);
@@ -220,7 +219,7 @@ void slot_record_set_generation(struct slot_record *r, uint64_t number)
     pthread_mutex_lock(&r->lock);
     if (number != r->generation.number) {
         r->generation = (struct archive_generation){.number = number, .since_ms = vfs_posix()->now_ms(vfs_posix()->context)};
-        r->standby_removed_ms = r->standby_reached_ms = 0;
+        r->confirmed_ms = r->disputed_ms = 0;
         r->news = true;
     }
     pthread_mutex_unlock(&r->lock);
@@ -236,39 +235,55 @@ struct archive_generation slot_record_generation(struct slot_record *r)
     return generation;
 }
 
-/* A promoted node either seems to be down or ends this generation. Noticing that it is down takes up to two node timeouts. */
-void slot_record_standby(struct slot_record *r, unsigned nodes, unsigned reachable)
+/* Only a dispute orders the answers after the promotion. Without one, a backup has to allow for the clocks of the two regions. */
+void slot_record_standby(struct slot_record *r, unsigned nodes, msec_t silence_ms)
 {
     const msec_t now_ms = clock_ms(CLOCK_REALTIME);
-    msec_t sure_ms;
+    bool is_reached, is_settled;
 
     pthread_mutex_lock(&r->lock);
-    sure_ms = now_ms - 2 * r->stall_ms - CLOCKS_APART_MS_MAX;
-    if (r->has_standby && nodes == 0 && r->generation.number != 0) {
-        r->standby_removed_ms = now_ms;
+    is_reached = silence_ms >= 0 && !r->unheard;
+    is_settled = is_reached && r->disputed_ms != 0 && clock_steady_ms() - silence_ms > r->disputed_ms + (nodes > 0 ? IN_FLIGHT_MS_MAX : 0);
+    if (is_settled || (r->has_standby && nodes == 0 && r->generation.number != 0)) {
+        r->confirmed_ms = now_ms;
+        r->disputed_ms = 0;
         r->news = true;
     }
+    r->standby_returns += is_reached && !r->standby_is_reached && nodes > 0;
+    r->standby_is_reached = is_reached;
     r->has_standby = nodes > 0;
-    if (reachable < nodes || r->unheard)
-        r->standby_reached_ms = 0;
-    else if (r->standby_reached_ms == 0)
-        r->standby_reached_ms = now_ms;
-    r->generation.confirmed_ms = r->standby_removed_ms;
-    if (nodes == 0 && !r->unheard)
-        r->generation.confirmed_ms = now_ms;
-    else if (r->standby_reached_ms != 0 && sure_ms > r->standby_reached_ms && sure_ms > r->standby_removed_ms)
-        r->generation.confirmed_ms = sure_ms;
+    r->generation.confirmed_ms = !is_reached ? 0 : nodes == 0 ? now_ms : now_ms - silence_ms - CLOCKS_APART_MS_MAX;
+    if (r->generation.confirmed_ms < r->confirmed_ms)
+        r->generation.confirmed_ms = r->confirmed_ms;
     pthread_mutex_unlock(&r->lock);
 }
 
-msec_t slot_record_standby_removed_ms(struct slot_record *r)
+uint64_t slot_record_standby_returns(struct slot_record *r)
 {
-    msec_t removed_ms;
+    uint64_t returns;
 
     pthread_mutex_lock(&r->lock);
-    removed_ms = r->standby_removed_ms;
+    returns = r->standby_returns;
     pthread_mutex_unlock(&r->lock);
-    return removed_ms;
+    return returns;
+}
+
+void slot_record_dispute(struct slot_record *r)
+{
+    pthread_mutex_lock(&r->lock);
+    if (r->disputed_ms == 0)
+        r->disputed_ms = clock_steady_ms();
+    pthread_mutex_unlock(&r->lock);
+}
+
+msec_t slot_record_confirmed_ms(struct slot_record *r)
+{
+    msec_t confirmed_ms;
+
+    pthread_mutex_lock(&r->lock);
+    confirmed_ms = r->confirmed_ms;
+    pthread_mutex_unlock(&r->lock);
+    return confirmed_ms;
 }
 
 bool slot_record_is_first_master(struct slot_record *r)

@@ -22,11 +22,17 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
 void slot_record_set_generation(struct slot_record *r, uint64_t number);
 struct archive_generation slot_record_generation(struct slot_record *r);
 
-/* Reports the nodes of the standby region at each tick, after slot_record_contact. They decide when the generation is confirmed. */
-void slot_record_standby(struct slot_record *r, unsigned nodes, unsigned reachable);
+/* Reports the standby region at each tick, after slot_record_contact. silence_ms: report_standby_silence_ms. */
+void slot_record_standby(struct slot_record *r, unsigned nodes, msec_t silence_ms);
 
-/* When the last standby node was removed in this generation; 0: this process has not seen that. */
-msec_t slot_record_standby_removed_ms(struct slot_record *r);
+/* How often the whole standby has come into reach. It may have been promoted and rolled back in between. */
+uint64_t slot_record_standby_returns(struct slot_record *r);
+
+/* The repository shows a promotion. If every standby node answers in this generation from now on, that promotion was discarded. */
+void slot_record_dispute(struct slot_record *r);
+
+/* When the last standby node was removed, or a dispute was settled, in this generation; 0: this process has seen neither. */
+msec_t slot_record_confirmed_ms(struct slot_record *r);
 
 /* Whether this node is the master of the lowest assigned slot, or is not in a cluster. */
 bool slot_record_is_first_master(struct slot_record *r);

@@ -1,6 +1,7 @@
 """A restore gives what was acknowledged at its moment, or says what it lacks. The masters report the same verdict."""
 import json
 import re
+import shutil
 import time
 from typing import Any
 
@@ -98,6 +99,28 @@ def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())
     with RegionGroup(witnesses=1, **options) as r:
         discard_promotion(r, repository)
+
+
+@test("production counts again when machines that were promoted for a test are rolled back and return as its standby", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, **options) as r:
+        repository.backup(r.east[0])
+        stop_standby(r)
+        snapshot = shutil.copytree(r.west[0].folder, temporary_folder() + "/snapshot")
+        lose_active_region(r)
+        write(r, "test")
+        wait_archived(r)
+        r.kill(r.west)
+        r.west[0].folder = snapshot
+        r.exchange_roles()
+        r.start(r.east)
+        write(r, "new")
+        wait_restorable(r.east[0], "0")
+        r.start(r.west)
+        wait_restorable(r.east[0], "1")
+        wait_archived(r)
+    equal(keys(repository, "--until=latest"), "new")
 
 
 @test("a moment between the end of a lost region's archive and the promotion is restored only with --allow-incomplete", seconds=240)
