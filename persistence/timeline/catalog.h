@@ -34,7 +34,7 @@ struct catalog_history {
     msec_t inherited_ms;                   /* the time of the last frame that it has from its parent */
     msec_t first_frame_ms;                 /* the time of its first own frame */
     const struct catalog_run *archived_by; /* a run of this history or of a successor that has that frame */
-    msec_t unmarked_ms;                    /* in a group: the time of its last frame, if it had no standby by then */
+    msec_t unmarked_ms;                    /* in a group: the time of a late frame, if it has had no standby since */
 };
 
 struct catalog_run {

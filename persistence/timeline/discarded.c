@@ -26,19 +26,40 @@ static bool is_promoted(const struct catalog *c, const struct catalog_history *h
     return h->owner != CATALOG_NONE && h->parent != CATALOG_NONE && generations_differ(before != NULL ? before : &pruned, h);
 }
 
-/* Whether a witness of an older generation went on after the promotion. The order of the log guards against wrong clocks. */
-static bool went_on(const struct catalog *c, size_t witness, size_t promoted, msec_t time_ms)
+/* The time of a promotion, by the later of the two regions' clocks. Its first master may be known only from a successor's log. */
+static msec_t promoted_ms(const struct catalog *c, const struct catalog_history *h)
+{
+    while (h->parent != CATALOG_NONE && c->histories[h->parent].generation.number == h->generation.number)
+        h = &c->histories[h->parent];
+    return h->generation.since_ms > h->inherited_ms ? h->generation.since_ms : h->inherited_ms;
+}
+
+/* Whether a witness of an older generation had this position after the promotion. The order of the log guards against wrong clocks. */
+static bool went_on_to(const struct catalog *c, size_t witness, lsn_t position, size_t promoted, msec_t time_ms)
 {
     const struct catalog_history *w = &c->histories[witness], *h = &c->histories[promoted];
-    lsn_t last = w->last_run != NULL && w->last_run->run.reached > w->backed_up ? w->last_run->run.reached : w->backed_up, end;
+    lsn_t end;
 
-    if (w->owner != h->owner || !generations_differ(w, h) || time_ms <= h->generation.since_ms || time_ms <= h->inherited_ms)
+    if (w->owner != h->owner || w->generation.number == 0 || !generations_differ(w, h) || time_ms <= promoted_ms(c, h))
         return false;
     for (size_t i = 0; i < c->history_count; i++)
         if (c->histories[i].generation.number == h->generation.number && c->histories[i].generation.since_ms < time_ms &&
-            catalog_descends(c, i, witness, &end) && last <= end)
+            catalog_descends(c, i, witness, &end) && position <= end)
             return false;
     return true;
+}
+
+static bool went_on(const struct catalog *c, const struct catalog_run *witness, size_t promoted, msec_t time_ms)
+{
+    return went_on_to(c, witness->history, witness->run.reached, promoted, time_ms);
+}
+
+static bool backup_refutes(const struct catalog *c, const struct catalog_backup *b, size_t promoted)
+{
+    for (size_t i = 0; b->damage == NULL && i < b->manifest.count; i++)
+        if (!went_on_to(c, b->histories[i], b->manifest.nodes[i].position, promoted, b->settings.generation.confirmed_ms))
+            return false;
+    return b->damage == NULL;
 }
 
 /*
@@ -66,24 +87,29 @@ static bool has_lost_standby(const struct catalog *c, size_t witness, size_t pro
     for (size_t i = 0; i < c->history_count; i++)
         if (c->histories[i].seen_ms >= w->unmarked_ms && catalog_descends(c, i, promoted, &(lsn_t){0}))
             return false;
-    return went_on(c, witness, promoted, w->unmarked_ms);
+    return went_on(c, w->last_run, promoted, w->unmarked_ms);
+}
+
+static bool run_refutes(const struct catalog *c, const struct catalog_run *r, size_t promoted)
+{
+    const struct catalog_history *w = &c->histories[r->history], *h = &c->histories[promoted];
+
+    if (!generations_differ(w, h))
+        return false;
+    return went_on(c, r, promoted, r->notes.generation.confirmed_ms) ||
+           (w->unmarked_ms != 0 && has_lost_standby(c, r->history, promoted)) ||
+           (r->notes.changes.count > 0 && has_forgotten(c, r, h) && went_on(c, r, promoted, peers_time(r)));
 }
 
 static bool is_refuted(const struct catalog *c, size_t promoted)
 {
-    const struct catalog_history *h = &c->histories[promoted];
+    bool refuted = c->histories[promoted].generation.number == c->options.ignored_generation;
 
-    if (h->generation.number == c->options.ignored_generation)
-        return true;
-    for (size_t i = 0; i < c->history_count; i++)
-        if (c->histories[i].generation.number != 0 && (went_on(c, i, promoted, c->histories[i].generation.confirmed_ms) ||
-                                                       (c->histories[i].unmarked_ms != 0 && has_lost_standby(c, i, promoted))))
-            return true;
-    for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++)
-        if (r->notes.changes.count > 0 && generations_differ(&c->histories[r->history], h) && has_forgotten(c, r, h) &&
-            went_on(c, r->history, promoted, peers_time(r)))
-            return true;
-    return false;
+    for (size_t i = 0; i < c->backup_count && !refuted; i++)
+        refuted = backup_refutes(c, &c->backups[i], promoted);
+    for (size_t i = 0; i < c->run_count && !refuted; i++)
+        refuted = run_refutes(c, &c->runs[i], promoted);
+    return refuted;
 }
 
 struct spreading {
@@ -130,7 +156,7 @@ bool discarded_find(struct catalog *c)
     bool any = false;
 
     for (size_t i = 0; i < c->history_count; i++)
-        if (is_promoted(c, &c->histories[i]) && is_refuted(c, i))
+        if (!c->histories[i].discarded && is_promoted(c, &c->histories[i]) && is_refuted(c, i))
             any = c->histories[i].discarded = true;
     while (any && spread(c))
         continue;

@@ -10,7 +10,7 @@
 
 #include "persistence/timeline/catalog.h"
 
-/* Sets `discarded` of the histories, which have preliminary owners. Returns whether there are any. */
+/* Sets `discarded` of the histories, which have preliminary owners. Returns whether it has found more. */
 bool discarded_find(struct catalog *c);
 
 #endif

@@ -10,12 +10,9 @@ enum { OUTLIVED_MS = 30000 };  /* beyond the archive-interval */
 
 void generations_note(struct catalog_history *h, struct archive_generation generation)
 {
-    msec_t confirmed_ms = generation.confirmed_ms > h->generation.confirmed_ms ? generation.confirmed_ms : h->generation.confirmed_ms;
-
     if (generation.number > h->generation.number ||
         (generation.number == h->generation.number && generation.since_ms < h->generation.since_ms))
         h->generation = generation;
-    h->generation.confirmed_ms = confirmed_ms;
 }
 
 bool generations_differ(const struct catalog_history *old, const struct catalog_history *young)

@@ -13,7 +13,7 @@
 #include "persistence/frame.h"
 #include "persistence/timeline/generations.h"
 
-enum { SEARCHED_BYTES_MAX = 256 << 20, MARKS_APART_MS_MAX = 1000 };
+enum { SEARCHED_BYTES_MAX = 256 << 20, MARKS_APART_MS_MAX = 1000, LAST_FRAMES_MS = 15000 };
 
 /* Takes the text up to the first of some characters from the front, and skips that character. */
 static struct slice take_until(struct slice *text, const char *ends)
@@ -173,6 +173,7 @@ static enum err moves_read(const struct catalog *c, struct catalog_run *r)
 /* ---- The end of a standby ---- */
 
 struct last_frames {
+    msec_t until_ms; /* a mark may still be on its way after a later frame */
     msec_t frame_ms, mark_ms;
 };
 
@@ -182,7 +183,8 @@ static bool look_for_marks(void *context, const struct frame *f)
     struct frame_walk walk = frame_walk_begin(f);
     struct journal_effect effect;
 
-    last->frame_ms = f->head.time_ms;
+    if (f->head.time_ms <= last->until_ms)
+        last->frame_ms = f->head.time_ms;
     while (frame_walk_next(&walk, &effect))
         if (journal_kind_of(&effect) == JOURNAL_MARK && inherited_parse_holdings(walk.text, &(uint64_t){0}, &(struct slice){0}))
             last->mark_ms = f->head.time_ms;
@@ -193,17 +195,18 @@ static bool look_for_marks(void *context, const struct frame *f)
 static enum err end_read(const struct catalog *c, struct catalog_history *h)
 {
     const struct catalog_run *r = h->last_run;
-    struct last_frames last = {.mark_ms = catalog_began_ms(h)};
+    struct last_frames last = {.mark_ms = 0};
     bool has_outlived = false;
     lsn_t from;
 
     for (size_t i = 0; i < c->history_count; i++)
         has_outlived |= generations_differ(h, &c->histories[i]) && c->histories[i].seen_ms < h->seen_ms;
-    if (!has_outlived || r == NULL || h->group_id == NULL || r->notes.stepped_down)
+    if (!has_outlived || r == NULL || h->group_id == NULL)
         return OK;
-    TRY(catalog_position_at(c, r, r->run.reached_ms - MARKS_APART_MS_MAX, &from));
+    last.until_ms = r->run.reached_ms - MARKS_APART_MS_MAX;
+    TRY(catalog_position_at(c, r, last.until_ms - LAST_FRAMES_MS, &from));
     TRY(catalog_frames(c, r, from, look_for_marks, &last));
-    if (last.frame_ms > last.mark_ms && r->run.reached_ms - last.mark_ms > MARKS_APART_MS_MAX)
+    if (last.frame_ms > last.mark_ms && last.frame_ms >= catalog_began_ms(h))
         h->unmarked_ms = last.frame_ms;
     return OK;
 }

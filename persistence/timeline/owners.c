@@ -362,9 +362,9 @@ enum err owners_assign(struct catalog *c)
             order[count++] = i;
     starts_refine(&g);
     qsort_r(order, count, sizeof *order, by_start, c);
-    group_all(&g, order, count);
-    if (discarded_find(c))
+    do /* a second promotion with the same number joins its real owner only when the first is out of the way */
         group_all(&g, order, count);
+    while (discarded_find(c));
     free(g.group);
     free(g.beside);
     free(order);

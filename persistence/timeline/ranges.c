@@ -80,7 +80,7 @@ static void range_add(struct ranges *r, const struct range *next, const char *ga
 {
     struct range *last = r->count > 0 ? &r->all[r->count - 1] : NULL;
 
-    if (last == NULL || (last->gap == NULL) != (gap == NULL)) {
+    if (r->count == 0 || (last->gap == NULL) != (gap == NULL)) {
         ALLOC_GROW_BY_COUNT(r->all, r->count);
         last = &r->all[r->count++];
         *last = *next;

@@ -24,8 +24,9 @@ static bool lost_nothing(const struct catalog_history *old, const struct catalog
     if (last != NULL && last->notes.stepped_down && last->run.reached == young->fork &&
         has_begun(young, last->run.reached_ms + HANDOVER_MS_MAX))
         return true;
-    if (across_regions && (young->generation.number == 0 || generations_differ(old, young)))
-        return has_begun(young, young->inherited_ms + HANDOVER_MS_MAX);
+    if (across_regions && (young->generation.number == 0 || generations_differ(old, young)) &&
+        !has_begun(young, young->inherited_ms + HANDOVER_MS_MAX))
+        return false;
     return !restored_may_lack_writes(young->replid);
 }
 

@@ -29,7 +29,7 @@ struct archiver {
     uint32_t generation;        /* of the log that it continues */
     struct archive_notes notes; /* of the run */
     bool notes_saved;
-    bool has_news; /* for the audit: the run or its notes have changed since the last complete round */
+    bool has_news;                           /* for the audit: the run or its notes have changed since the last complete round */
     struct archive_run saved_run;            /* the text that this repository had last; replid "": none */
     char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */
     char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
@@ -46,9 +46,9 @@ struct archiver {
     /* How often the repository or its key was set, and that count when the last look with a result began. They need no lock. */
     atomic_uint settings_changed, settings_tried;
     struct archive_hold hold;
-    lsn_t saved;       /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */
-    msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
-    msec_t reached_ms; /* unix time; 0: nothing archived yet */
+    lsn_t saved;             /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */
+    msec_t began_ms;         /* unix time since which this master has had a repository; 0: it has nothing to archive */
+    msec_t reached_ms;       /* unix time; 0: nothing archived yet */
     char error[ERROR_BYTES]; /* of the last try; "": it worked */
 };
 

@@ -1,5 +1,7 @@
 """A restore gives what was acknowledged at its moment, or says what it lacks. The masters report the same verdict."""
+import glob
 import json
+import os
 import re
 import shutil
 import time
@@ -13,7 +15,7 @@ from harness.replicas import follow, wait_caught_up
 from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
-from harness.snapshots import Repository, archived, archiving
+from harness.snapshots import Encrypted, Repository, archived, archiving
 
 
 def write(r: Regions, key: str) -> None:
@@ -112,7 +114,8 @@ def _() -> None:
         write(r, "test")
         wait_archived(r)
         r.kill(r.west)
-        r.west[0].folder = snapshot
+        shutil.rmtree(r.west[0].folder)
+        shutil.move(snapshot, r.west[0].folder)
         r.exchange_roles()
         r.start(r.east)
         write(r, "new")
@@ -225,6 +228,21 @@ def _() -> None:
         repository.backup(east)
         wait_restorable(east, "1")
         equal(keys(repository, "--until=latest"), "new")
+
+
+@test("a master judges an encrypted repository, and reports a damaged backup without counting it as a gap")
+def _() -> None:
+    repository = Encrypted()
+    with Server(**archiving(repository), archive_key_file=repository.key) as node:
+        repository.backup(node)
+        wait_restorable(node, "1")
+        os.truncate(glob.glob(repository.path + "/snapshots/*")[0], 10)
+        node.restart()
+        wait_restorable(node, "0")
+        info = node.info("archive")
+        true("is damaged" in info["archive_restore_problem"] and info["archive_gaps"] == "0", str(info))
+        repository.backup(node)
+        wait_restorable(node, "1")
 
 
 @test("--allow-incomplete restores the complete slots to the moment and the others to the backup, as keys and as data folders")

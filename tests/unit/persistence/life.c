@@ -468,7 +468,7 @@ static void activate(struct life *l, struct region *r, const char *event)
     r->generation = (struct archive_generation){.number = r->generation.number + 1, .since_ms = l->now_ms};
     tell(l, r, event, site);
     for (unsigned i = 0; i < l->shard_count; i++)
-        term_begin(l, r, i, !l->o.version_0_8 && !l->o.group);
+        term_begin(l, r, i, false); /* the change of the generation must be enough */
     remember(l);
 }
 

@@ -217,25 +217,25 @@ END_TEST
 
 START_TEST(verdict__is_exact_for_a_group_whose_masters_all_archive)
 {
-    check_lives((struct life_options){.group = true}, 50);
+    check_lives((struct life_options){.group = true}, 100);
 }
 END_TEST
 
 START_TEST(verdict__is_never_wrong_for_a_group_whose_archive_fails)
 {
-    check_lives((struct life_options){.group = true, .archive_faults = true}, 50);
+    check_lives((struct life_options){.group = true, .archive_faults = true}, 100);
 }
 END_TEST
 
 START_TEST(verdict__is_exact_for_a_group_with_a_repository_for_each_region)
 {
-    check_lives((struct life_options){.group = true, .one_region = true}, 50);
+    check_lives((struct life_options){.group = true, .one_region = true}, 100);
 }
 END_TEST
 
 START_TEST(verdict__is_exact_for_a_group_of_version_0_8)
 {
-    check_lives((struct life_options){.group = true, .version_0_8 = true}, 50);
+    check_lives((struct life_options){.group = true, .version_0_8 = true}, 100);
 }
 END_TEST
 
