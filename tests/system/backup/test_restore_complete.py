@@ -200,6 +200,9 @@ def _() -> None:
     refused(repository, "may have moved", f"--until={moment}")
     equal([keys(repository, f"--until={moment}", "--allow-incomplete"), keys(repository, "--until=latest")], ["a", "a b"])
     equal(keys(repository, f"--until={after}"), "a b")
+    changes = [line.split(None, 4)[4] for line in repository.run("log", "--keys=a").splitlines() if line[:1].isdigit()]
+    equal([change for change in changes if not change.endswith("  # slot move")], ["SET a 1"])
+    true(len(changes) > 1, "the moves are shown")
 
 
 @test("a master reports the gap that a predecessor without an archive has left, also after a restart, until there is a backup", seconds=240)

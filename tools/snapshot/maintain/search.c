@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "engine/set/slot/cause.h"
 #include "persistence/wal_reader.h"
 #include "tools/snapshot/common/moment.h"
 #include "tools/snapshot/repository/repository.h"
@@ -186,7 +187,7 @@ static bool has_enough(const struct search *s)
     return limit > 0 && s->found >= (uint64_t)limit;
 }
 
-static void effect_print(struct search *s, const struct cursor *c, const struct journal_effect *effect, struct slice text)
+static void effect_print(struct search *s, const struct cursor *c, const struct journal_effect *effect, struct slice text, enum cause cause)
 {
     const struct catalog *catalog = s->catalog;
     char time[MOMENT_TEXT_MAX], entry[MOMENT_TEXT_MAX];
@@ -200,7 +201,7 @@ static void effect_print(struct search *s, const struct cursor *c, const struct 
     printf("%-25s %-21s %-9s %-3u ", moment_format(c->frame.head.time_ms, time),
            moment_entry_format(moment_entry_of(c->frame.head.history, c->frame.head.start), entry),
            catalog->owners[catalog->histories[c->run->history].owner].id, effect->db);
-    buf_append_byte(&s->line, '\n');
+    buf_append_str(&s->line, cause == CAUSE_CLIENT ? "\n" : "  # slot move\n");
     if (fwrite(s->line.data, 1, s->line.size, stdout) != s->line.size)
         s->output_error = errno;
 }
@@ -209,15 +210,16 @@ static void frame_search(struct search *s, const struct cursor *c)
 {
     struct frame_walk walk = frame_walk_begin(&c->frame);
     struct journal_effect effect;
+    enum cause cause = CAUSE_CLIENT;
     bool checked = false;
 
     while (!has_enough(s) && frame_walk_next(&walk, &effect)) {
-        if (!entry_matches(&s->filter, &effect, walk.text))
+        if (cause_parse(walk.text, &cause) || !entry_matches(&s->filter, &effect, walk.text))
             continue;
         if (!checked && is_repeated(s, c))
             return;
         checked = true;
-        effect_print(s, c, &effect, walk.text);
+        effect_print(s, c, &effect, walk.text, cause);
     }
 }
 
