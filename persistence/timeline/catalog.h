@@ -92,7 +92,7 @@ struct catalog {
     void *history_index;
 };
 
-/* The repository outlives the catalog. Fails only if the backups cannot be listed. */
+/* The repository outlives the catalog. Fails only if the backups cannot be listed, or if the generation to ignore is unknown. */
 enum err catalog_read(struct stored r, struct catalog **out) WARN_UNUSED;
 enum err catalog_read_with(struct stored r, struct catalog_options o, struct catalog **out) WARN_UNUSED;
 void catalog_free(struct catalog *c); /* accepts NULL */

@@ -295,6 +295,14 @@ enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, ls
 
 /* ---- Life ---- */
 
+static bool has_discarded(const struct catalog *c, uint64_t generation)
+{
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].discarded && c->histories[i].generation.number == generation)
+            return true;
+    return false;
+}
+
 enum err catalog_read(struct stored r, struct catalog **out)
 {
     return catalog_read_with(r, (struct catalog_options){.outline = false}, out);
@@ -320,6 +328,10 @@ enum err catalog_read_with(struct stored r, struct catalog_options o, struct cat
     if (owners_assign(c) != OK && c->log_damage == NULL)
         c->log_damage = error_copy();
     replaced_runs_shorten(c);
+    if (o.ignored_generation != 0 && !has_discarded(c, o.ignored_generation)) {
+        catalog_free(c);
+        return err_set(ERR_INVALID, "the repository shows no promotion that began generation %" PRIu64, o.ignored_generation);
+    }
     *out = c;
     return OK;
 }

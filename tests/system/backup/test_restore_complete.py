@@ -73,6 +73,9 @@ def discard_promotion(r: Regions, repository: Repository) -> None:
     wait_archived(r)
     wait_restorable(r.masters()[0], "0")
     equal(keys(repository, "--until=latest", "--ignore-generation=2"), "during old")
+    true("no promotion" in (text := repository.run("list", "--ignore-generation=7", status=1)), text)
+    text = repository.run("export", "--allow-incomplete", "latest", temporary_folder() + "/dump.rdb")
+    true("--ignore-generation 2" in text, text)
 
     done = r.east[0].tool("remove", r.east[0].address, "--region", "west")
     equal(done.returncode, 0, done.stdout + done.stderr)

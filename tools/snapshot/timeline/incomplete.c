@@ -59,5 +59,7 @@ enum err incomplete_salvage(const struct catalog *c, size_t owner, const struct 
     *out = s.sources;
     if (one_node && s.splits_shard)
         return err_set(ERR_INVALID, "the slots of one master end at different moments: leave out --node, or name the earliest moment");
+    if (s.splits_shard)
+        fprintf(stderr, "the slots of one master end at different moments, so the restore has %zu nodes\n", out->count);
     return OK;
 }

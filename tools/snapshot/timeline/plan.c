@@ -118,6 +118,22 @@ static enum err regions_check(const struct planning *p)
     return OK;
 }
 
+/* Both regions have acknowledged writes then, and only those of the promoted one are restored. */
+static void warn_of_replaced_region(const struct planning *p)
+{
+    const msec_t time_ms = p->plan->until.wanted ? p->plan->until.time_ms : INT64_MAX;
+    char time[TIMESTAMP_TEXT_MAX];
+
+    for (const struct catalog_history *h = p->c->histories; h < p->c->histories + p->c->history_count; h++)
+        if (h->owner == p->owner && generations_superseded(h, time_ms) && h->seen_ms > h->superseded_ms &&
+            h->seen_ms >= p->backup->manifest.time_ms && (h->last_run == NULL || !h->last_run->notes.stepped_down)) {
+            fprintf(stderr, "warning: the replaced region went on after the promotion at %s UTC, and its later writes are not restored. "
+                            "If that promotion was only a test, add --ignore-generation %" PRIu64 "\n",
+                    timestamp_format(h->superseded_ms, time), generations_newest(p->c, p->owner));
+            return;
+        }
+}
+
 /* ---- The backup ---- */
 
 /* A damaged backup may be a newer one of the same owner, and backups of other shards may be what is wanted. */
@@ -456,6 +472,7 @@ static enum err choose(struct planning *p)
     TRY(backup_choose(p));
     if (p->plan->until.wanted ? p->plan->until.time_ms == INT64_MAX : strcmp(p->o->name, "latest") == 0)
         TRY(regions_check(p));
+    warn_of_replaced_region(p);
     p->plan->backup = &p->backup->manifest;
     p->plan->owner = p->owner;
     if (!p->plan->until.wanted) {
