@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/folder.h"
 #include "base/hash.h"
 #include "cluster/model/step.h"
@@ -21,6 +22,7 @@
 #include "server/node/group_view.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
+#include "server/replication/state/repl_region.h"
 #include "server/replication/sync/repl_sync.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshots.h"
@@ -198,10 +200,13 @@ static enum err write_history(struct log_copy *c, const struct history *of, lsn_
 static struct archive_generation generation_of_data(struct node *n)
 {
     struct cluster_replication state = {.link_up = true};
+    struct archive_generation generation = slot_record_generation(snapshots_slot_record(node_snapshots(n)));
 
     if (node_is_replica(n))
         repl_report(node_replication(n), &state);
-    return state.link_up ? slot_record_generation(snapshots_slot_record(node_snapshots(n))) : (struct archive_generation){.number = 0};
+    else if (node_is_group(n) && group_view_own_term(n) != 0 && repl_region(node_replication(n)).standby_nodes == 0)
+        generation.confirmed_ms = clock_ms(CLOCK_REALTIME); /* in a group, the record hears of a removal only at the next tick */
+    return state.link_up ? generation : (struct archive_generation){.number = 0};
 }
 
 /* The mode belongs to the shard, and may be on although this node's directive is not. */

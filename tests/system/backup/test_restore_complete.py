@@ -106,6 +106,30 @@ def _() -> None:
         discard_promotion(r, repository)
 
 
+@test("without an archive, latest is refused once a replaced group has outlived the promotion, until it has removed it", seconds=400)
+def _() -> None:
+    repository = Repository()
+    with RegionGroup(witnesses=1) as r:
+        stop_standby(r)
+        lose_active_region(r)
+        write(r, "test")
+        repository.backup(r.west[0])
+        outlived = time.time() + 30
+        r.kill(r.west)
+        r.exchange_roles()
+        r.start(r.east)
+        r.settle()
+        write(r, "new")
+        wait_until(lambda: time.time() > outlived, 60, "the promoted region is overdue", 0.5)
+        repository.backup(r.east[0], status=1)
+        refused(repository, "--ignore-generation 2")
+        true("status:gap" in repository.run("verify", status=1), "verify agrees")
+        equal([keys(repository, "--allow-incomplete"), keys(repository, "--ignore-generation=2")], ["test", "new"])
+        equal(r.east[0].tool("remove", r.east[0].address, "--region", "west").returncode, 0)
+        repository.backup(r.east[0])
+        equal(keys(repository), "new")
+
+
 @test("production counts again when machines that were promoted for a test are rolled back and return as its standby", seconds=240)
 def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())
