@@ -24,6 +24,9 @@ enum identity_status {
 
 enum identity_status identity_status(const struct cluster *c);
 
+/* Another node knows of a later state of this one, or has more of its log. */
+bool identity_is_behind(const struct cluster *c);
+
 /* Since its start, this master has gone on with rolled-back data because no other copy had more, without an operator. */
 bool identity_has_accepted_rollback(const struct cluster *c);
 

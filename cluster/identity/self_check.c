@@ -47,6 +47,11 @@ enum identity_status identity_status(const struct cluster *c)
     return s->is_rolled_back ? IDENTITY_STATUS_ROLLED_BACK : s->is_checking ? IDENTITY_STATUS_CHECKING : IDENTITY_STATUS_OK;
 }
 
+bool identity_is_behind(const struct cluster *c)
+{
+    return c->identity->is_rolled_back || c->identity->has_successor;
+}
+
 bool identity_has_accepted_rollback(const struct cluster *c)
 {
     return c->identity->has_accepted_rollback;

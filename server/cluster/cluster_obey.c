@@ -154,12 +154,12 @@ static void update_replication(struct cluster_service *s, const struct cluster_m
  */
 static void separate_history(struct cluster_service *s, const struct cluster_map *map)
 {
-    const bool is_rolled_back = identity_status(s->core) == IDENTITY_STATUS_ROLLED_BACK;
+    const bool is_behind = identity_is_behind(s->core);
 
-    if (!s->is_unproven || !(is_rolled_back || map->replica || map->ok))
+    if (!s->is_unproven || !(is_behind || map->replica || (map->ok && cluster_service_sync_state(s) == SYNC_OFF)))
         return;
     s->is_unproven = false;
-    if (node_is_replica(s->node) || !(is_rolled_back || (map->replica && wal_tail(node_wal(s->node)) > s->found_end)))
+    if (node_is_replica(s->node) || !(is_behind || (map->replica && wal_tail(node_wal(s->node)) > s->found_end)))
         return;
     if (origin_branch_at(s->node, s->found_end) != OK) {
         log_event(LOG_WARNING, "cluster: cannot create a new replication ID for data that may be outdated: %s. Stopping.", err_text());
@@ -335,6 +335,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_SYNC:
         s->promise_rose = s->promise_rose || a->view->promise > s->promise;
         s->promise = a->view->promise;
+        s->is_unproven &= !a->view->leading;
         repl_sync_apply(s->repl, a->view);
         break;
     }

@@ -3,6 +3,7 @@ import contextlib
 import re
 import shutil
 import signal
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -104,6 +105,7 @@ def cloned_before_joining() -> None:
 def expect_rollback_survived(nodes: list[Any], stops_all: bool) -> None:
     master = serving_master(nodes)
     must(master, "SET", "renewed", "kept", "PX", 300)     # the snapshot logs its expiry as soon as it starts
+    expiry = time.time() + 0.3
     snapshot = snapshot_of(master)
     must(master, "SET", "renewed", "kept")
     count = ask(master, "INCR", "writes")
@@ -112,6 +114,7 @@ def expect_rollback_survived(nodes: list[Any], stops_all: bool) -> None:
     for node in stopped:
         node.kill()
     roll_back(master, snapshot)
+    wait_until(lambda: time.time() > expiry, 30, "the key in the snapshot is due")
     for node in sorted(stopped, key=lambda node: node is master):
         node.start()
     equal(ask(serving_master(nodes), "GET", "writes"), count)
