@@ -16,6 +16,9 @@
 #include "cluster/model/action.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
+#include "cluster/sync/witness.h"
+
+enum { RUN_OF_OLD_RELEASE = 2 }; /* real runs are odd */
 
 static bool has_flag(const struct identity_note *note, enum identity_flag flag)
 {
@@ -64,7 +67,13 @@ static bool outranks(const struct identity_note *a, const struct identity_note *
 /* Rule 3. Any other node that was rolled back is admitted, so that it can hand over or catch up at once. */
 static bool is_outdated(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
 {
-    if (note->own.version == 0 || note->own.version >= n->identity.highest.version || identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
+    const struct watermark *highest = &n->identity.highest;
+
+    if ((h->features & CODEC_FEATURE_IDENTITY) == 0) /* the snapshot includes an older release, which must not win a term */
+        return node_is_voter(n) && n->replica_count > 0 && h->master[0] == '\0' && h->offset < highest->log_position &&
+               witness_knows_of_set(c, n->shard_id);
+    if (!watermark_is_behind(&note->own, highest) || note->own.version == highest->version ||
+        identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
         return false;
     if (has_flag(note, IDENTITY_CONFIRMED))
         return true;
@@ -91,7 +100,7 @@ static enum identity_verdict judge(const struct cluster *c, const struct node *n
 
 static void refuse(struct cluster *c, struct link *l, struct node *n, const struct codec_header *h)
 {
-    const uint64_t run = l->identity.run;
+    const uint64_t run = l->identity.is_capable ? l->identity.run : RUN_OF_OLD_RELEASE;
 
     if (run != 0 && run != n->identity.rival)
         action_log(c, LOG_WARNING, "Ignoring a process with the ID of node %s, from %s with port %u, because %s", n->id,
@@ -99,7 +108,7 @@ static void refuse(struct cluster *c, struct link *l, struct node *n, const stru
                    l->identity.verdict == IDENTITY_OUTDATED ? "its directory is an old copy" : "that node is still connected");
     if (run != 0)
         n->identity.rival = run;
-    if (!link_is_inbound(l)) {
+    if (!link_is_inbound(l) || !l->identity.is_capable) { /* an older release would take any PONG for a lease */
         link_close(c, l);
     } else if (h->type == CODEC_PING || h->type == CODEC_MEET) {
         message_send_ping(c, l, CODEC_PONG);

@@ -74,7 +74,7 @@ void identity_merge_watermarks(struct cluster *c, struct slice text)
     struct slice name, value;
     uint64_t version;
 
-    while (c->conf_version != 0 && variables_next(&text, &name, &value))
+    while (c->conf_version > WATERMARK_UNVERSIONED && variables_next(&text, &name, &value))
         if (num_parse_u64(value, &version))
             load_watermark(c, name, version);
 }

@@ -119,8 +119,10 @@ void self_check_open(struct cluster *c, const struct cluster_options *options)
 
     s->bugs = options->identity_bugs;
     rng_seed(&s->rng, ~options->seed);
-    if (c->conf_version != 0 && options->copy_id != c->failover->stepdown.copy_id) /* another log has other positions */
-        c->conf_version++;
+    if (options->copy_id != c->failover->stepdown.copy_id) /* another log has other positions */
+        c->conf_version = c->conf_version > WATERMARK_UNVERSIONED ? c->conf_version + 1 : 0;
+    else if (c->conf_version == 0 && options->log.generation + options->log.end != 0)
+        c->conf_version = WATERMARK_UNVERSIONED;
     s->found = (struct watermark){c->conf_version, options->log.generation, options->log.end};
     s->log.history = options->log.histories[0];
     s->log_end = options->log.end;
@@ -217,7 +219,7 @@ void self_check_compare(struct cluster *c, const struct node *peer, const struct
 
     if (remembered->version > s->version_heard)
         s->version_heard = remembered->version;
-    if (own.version == 0 || watermark_compare(remembered, &own) <= 0 || identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
+    if (!watermark_is_behind(&own, remembered) || identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
         return;
     if (c->is_confirmed)
         begin_check(c);

@@ -32,6 +32,15 @@ int watermark_compare(const struct watermark *a, const struct watermark *b)
     return compare_numbers(a->log_position, b->log_position);
 }
 
+bool watermark_is_behind(const struct watermark *own, const struct watermark *remembered)
+{
+    struct watermark comparable = *own;
+
+    if (own->version == WATERMARK_UNVERSIONED)
+        comparable.version = remembered->version;
+    return own->version != 0 && watermark_compare(&comparable, remembered) < 0;
+}
+
 uint32_t identity_note_addressee(const char *node_id)
 {
     return (uint32_t)hash_sum(slice_str(node_id));

@@ -13,6 +13,9 @@
 /* A greater version is damage: there must be room to go on counting. */
 #define WATERMARK_VERSION_MAX (UINT64_MAX / 4)
 
+/* Stands for the version of a nodes.conf that an older release has written. Only the log can be compared then. */
+enum { WATERMARK_UNVERSIONED = 1 };
+
 /* The durable state of a directory, ordered by these fields in turn. It falls only if an older copy of the directory is put back. */
 struct watermark {
     uint64_t version; /* of nodes.conf; 0: unknown */
@@ -64,6 +67,9 @@ struct identity_contact {
 
 /* Negative if a is older than b, 0 if they are equal, and positive if a is newer. */
 int watermark_compare(const struct watermark *a, const struct watermark *b);
+
+/* Whether a directory in the state `own` must be an old copy of the one whose watermark a peer remembers. */
+bool watermark_is_behind(const struct watermark *own, const struct watermark *remembered);
 
 uint32_t identity_note_addressee(const char *node_id);
 

@@ -102,11 +102,14 @@ def cloned_before_joining() -> None:
             true("directory is a copy" in tool("create", first.address, second.address, "--force", status=1), "create names the cause")
 
 
-def expect_rollback_survived(nodes: list[Any], stops_all: bool) -> None:
+def expect_rollback_survived(nodes: list[Any], stops_all: bool, is_of_old_release: bool = False) -> None:
     master = serving_master(nodes)
     must(master, "SET", "renewed", "kept", "PX", 300)     # the snapshot logs its expiry as soon as it starts
     expiry = time.time() + 0.3
     snapshot = snapshot_of(master)
+    if is_of_old_release:
+        conf = Path(snapshot, "nodes.conf")
+        conf.write_text(re.sub(r" (confVersion|seen-\S+) \d+", "", conf.read_text()))
     must(master, "SET", "renewed", "kept")
     count = ask(master, "INCR", "writes")
     wait_for_replicas(nodes)
@@ -137,6 +140,12 @@ def rollback_asynchronous() -> None:
 def rollback_synchronous() -> None:
     with shard(3, True) as nodes:
         expect_rollback_survived(nodes, True)
+
+
+@test("a master that is rolled back to a snapshot from before the upgrade loses no acknowledged write")
+def rollback_unversioned() -> None:
+    with shard(3, True) as nodes:
+        expect_rollback_survived(nodes, False, is_of_old_release=True)
 
 
 @test("after all nodes were killed, a witness still knows that the only master that returns has been rolled back")
