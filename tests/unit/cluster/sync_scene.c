@@ -1,6 +1,7 @@
 /*
  * sync_scene.c - see sync_scene.h.
  */
+#include "cluster/identity/identity_state.h"
 #include "sync_scene.h"
 
 #include <stdio.h>
@@ -96,7 +97,7 @@ static void observe(void *context, const struct cluster_action *a)
         s->view = *a->view;
     else if (a->type == CLUSTER_SEND)
         note_request(s, a);
-    else if (a->type == CLUSTER_CONNECT)
+    else if (a->type == CLUSTER_CONNECT && a->link != s->l.core->identity->probe.link)
         s->l.peers[a->port - 17001].out = a->link;
 }
 
