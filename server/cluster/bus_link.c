@@ -190,10 +190,26 @@ static void transmit(struct link *l, struct slice bytes)
     buf_free(&out);
 }
 
+/*
+ * The kernel goes on retransmitting for minutes after a process has ended. A promotion that was tried behind a cut link could thus demote
+ * the other region although its nodes had been stopped before the link returned.
+ */
+static void end_with_process(struct link *l, struct slice message)
+{
+    struct codec_header h;
+    uv_os_fd_t fd;
+
+    codec_read_header(message, &h);
+    l->resets_on_close = h.generation > 1 && uv_fileno((uv_handle_t *)&l->tcp, &fd) == 0 &&
+                         setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger)) == 0;
+}
+
 void bus_link_send(struct link *l, struct buf *message, bool tls_first)
 {
     if (!l->up || l->tcp_only)
         return;
+    if (!l->resets_on_close)
+        end_with_process(l, buf_slice(message));
     if (tls_first != (l->tls != NULL))
         codec_swap_ports(message->data, message->size);
     bus_auth_sign(l->auth, message);

@@ -1,11 +1,13 @@
 """Which region is active after nodes were removed or replaced, and after a shard of the active region has lost all its data."""
 import shutil
+import subprocess
 
 from harness.cluster_tool import tool
-from harness.in_sync import ask
+from harness.in_sync import PATIENT_MS, ask
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
 from harness.runner import equal, test, true
 from harness.server import must, wait_until
+from harness.wide_link import WideLink
 
 
 def wait_for_log(node: RegionNode, text: str) -> None:
@@ -94,3 +96,15 @@ def both_empty() -> None:
         r.start(r.east)
         r.wait_caught_up()
         equal([ask(node, "DBSIZE") for node in r.nodes], ["1"] * 3)
+
+
+@test("a promotion whose nodes were killed behind a cut link leaves nothing in the kernel that could demote production")
+def killed_behind_cut() -> None:
+    with WideLink() as link, RegionCluster(shards=1, link=link, cluster_node_timeout=PATIENT_MS) as r:
+        r.wait_caught_up()
+        link.cut()
+        r.promote()
+        r.kill(r.west)
+        with r.west[0].inside():
+            sockets = subprocess.check_output(["ss", "-Htn", f"dport = :{r.east[0].port + 10000}"], text=True)
+        equal(sockets, "", "connections to production's bus that outlive the process")
