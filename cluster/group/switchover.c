@@ -158,6 +158,9 @@ const char *switchover_refuses_reset(struct cluster *c)
     for (size_t i = 1; i < c->node_count && !sync_is_member(c); i++) {
         const struct contact *k = contact_of(c, c->nodes[i]);
 
+        if (contact_leads_to(c, k, c->nodes[i]) && c->nodes[i] == membership_master(c) && (k->hello.flags & HELLO_SERVES) != 0 &&
+            !contact_is_listed_by(&k->hello, c->myself))
+            return "ERR this node's group is serving, and does not list this node. To make a separate group of a clone, see docs/clones.md";
         if (contact_leads_to(c, k, c->nodes[i]) && membership_is_in_sync(c, c->nodes[i]))
             return action_text(c, "ERR this node is not in the in-sync set, so a reset here could lose data. Send SYNCSET RESET to %s",
                                group_address_text(&k->address, text));

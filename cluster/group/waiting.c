@@ -148,6 +148,14 @@ static void explain_minority(const struct cluster *c, const struct group_report 
         buf_append_str(out, " To continue, send SYNCSET RESET to the node with the newest data.");
 }
 
+static void explain_loss(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, "No known node has all acknowledged writes. ");
+    if (c->standby_count > 0)
+        buf_append_str(out, "To recover them from the standby, stop the active region and run cairn-cluster promote. ");
+    buf_append_str(out, "If they are lost for good, send SYNCSET RESET to the node with the newest data.");
+}
+
 static void explain_outage(const struct cluster *c, const struct group_report *r, struct buf *out)
 {
     if (!r->has_majority && r->standby) {
@@ -159,9 +167,7 @@ static void explain_outage(const struct cluster *c, const struct group_report *r
     } else if (r->master == GROUP_NOBODY || !r->nodes[r->master].serves) {
         if (name_members(r, true, "No master serves. The next one will be ", out) == 0 &&
             name_members(r, false, "No master serves, and no reachable node has all acknowledged writes. The group needs ", out) == 0)
-            buf_append_str(out,
-                           "No known node has all acknowledged writes. If they are lost for good, send SYNCSET RESET to the node with "
-                           "the newest data.");
+            explain_loss(c, out);
     } else if (!r->standby && (int)group_record(c)->member_count < c->config.sync_min_copies) {
         buf_append_format(out, "sync-min-copies is %d, but the in-sync set has only %u so far.", c->config.sync_min_copies,
                           group_record(c)->member_count);

@@ -324,10 +324,10 @@ bool adoption_trusts_record(struct cluster *c, const char *sender, const struct 
 {
     struct authors authors = {0};
 
-    if (!sync_region_is_ahead(c, record)) /* a removed node can make a newer one only by SYNCSET RESET, which drops the witnesses */
-        return !removal_has(c, sender) || sync_record_has_witness(record, c->myself->id);
     for (unsigned i = 0; i < record->witness_count; i++)
         count_author(c, record->witnesses[i], &authors);
+    if (!sync_region_is_ahead(c, record)) /* a removed node or a clone can make a newer one by SYNCSET RESET, which drops the witnesses */
+        return authors.members > 0 || removal_is_member(c, sender) || sync_record_has_witness(record, c->myself->id);
     return !awaits_own_region(c) && has_authority(c, sender, authors, c->standby_count > 0 || node_find(c, sender) != NULL);
 }
 

@@ -92,6 +92,13 @@ def unlisted_clone() -> None:
         wait_until(lambda: field(clone, "node_id") != name, 60, "the clone takes a new ID")
         wait_field(original, "node_identity", "ok")
         equal(field(original, "node_id"), name)
+        for node in group.nodes[:3]:
+            node.kill()
+        wait_until(lambda: ask(clone, "SYNCSET", "RESET") == "OK", 30, "the clone accepts a reset")
+        wait_field(clone, "sync_is_member", 1)
+        master = serving_master([node.start() for node in group.nodes[:3]])
+        wait_in_sync(master, *[node for node in group.nodes[:3] if node is not master])
+        true(int(field(master, "sync_term")) < int(field(clone, "sync_term")), "the clone's term does not count in the group")
 
 
 @test("create refuses machines that were cloned from one empty node")
