@@ -72,6 +72,7 @@ static void install(struct scene *scene, unsigned node, struct snapshot *snapsho
     s->copy_id = snapshot->server.copy_id;
     s->slot = snapshot->server.slot;
     s->history = 0;
+    buf_clear(&s->peer_watermarks);
     memcpy(s->source, snapshot->server.source, sizeof s->source);
     s->has_snapshot = true;
     scene->oracle.promises[node] = (struct version){0};

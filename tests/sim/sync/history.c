@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "clones.h"
 #include "cluster/failover/failover_state.h"
+#include "cluster/identity/identity.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "cluster/nodes_conf.h"
@@ -81,7 +82,11 @@ static void on_stepped(void *context, struct sim_node *node)
 
 static void on_restarted(void *context, struct sim_node *node)
 {
-    cargo_load_ledger(server_of(context, node->index));
+    struct server *s = server_of(context, node->index);
+
+    identity_merge_watermarks(node->core, buf_slice(&s->peer_watermarks));
+    if (s->scene->moving || s->scene->regions.on)
+        cargo_load_ledger(s);
 }
 
 static void on_ticking(void *context, struct sim_node *node)
@@ -184,10 +189,9 @@ static struct scene *scene_new(const struct sync_options *options)
     scene->moving = options->moving;
     for (; scene->moving && scene->cargo.count < CARGO_SLOTS; scene->cargo.movable++)
         scene->cargo.slots[scene->cargo.count++].number = (slot_t)(CARGO_FIRST + scene->cargo.movable);
-    if (scene->moving || options->regions) {
+    if (scene->moving || options->regions)
         observer.stepped = on_stepped;
-        observer.restarted = on_restarted;
-    }
+    observer.restarted = on_restarted;
     if (options->plant != NULL)
         scene->plant = *options->plant;
     draw_settings(scene, options->new_masters ? 3 : scene->moving ? 2 : 1);

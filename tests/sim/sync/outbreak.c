@@ -5,6 +5,7 @@
 
 #include "admin.h"
 #include "cluster/failover/failover_state.h"
+#include "cluster/identity/identity.h"
 #include "scene.h"
 
 #include <limits.h>
@@ -63,6 +64,10 @@ void outbreak_on_promotion(struct scene *scene, unsigned node)
     o->masters[shard] = node;
     if (!o->checks)
         return;
+    if (server_is_up(old) && identity_is_behind(server_core(old)) && scene->servers[node].log.size > old->log.size) { /* (8) */
+        o->allowed[shard] += scene->servers[node].sickness.kind != SICKNESS_NONE;
+        return;
+    }
     if (o->allowed[shard] == 0)
         checker_fail(&scene->checker, "false alarm in shard %u (%s): node %u replaces node %u, which has %s", shard, o->plot->name, node,
                      old->index, sickness_name(old->sickness.kind));

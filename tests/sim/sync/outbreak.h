@@ -11,6 +11,8 @@
  * (6) A master with a hung disk and no better copy stays on the bus while other shards hold elections.
  * (7) One promotion is enough, with one exception. If the master falls silent, a replica whose own stall is still undetected can win the
  *     election. That replica is then a sick master, and is replaced in turn.
+ * (8) A master that a crash has cost the end of its log hands over to a replica that has it (identity.md, rule 8). That does not count
+ *     as a replacement. If that replica is sick, it may be replaced in turn.
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_OUTBREAK_H
 #define CAIRN_TESTS_SIM_SYNC_OUTBREAK_H

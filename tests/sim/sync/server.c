@@ -6,12 +6,15 @@
 #include "server.h"
 
 #include "base/check.h"
+#include "cluster/identity/identity.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "scene.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+enum { WATERMARKS_MS = 1000 }; /* between two saves of what the node has heard of its peers */
 
 struct cluster *server_core(const struct server *s)
 {
@@ -105,6 +108,7 @@ void server_fini(struct server *s)
     standby_wipe(s);
     journal_fini(&s->log);
     buf_free(&s->ledger_file);
+    buf_free(&s->peer_watermarks);
 }
 
 /* Half of all crashes are power cuts, which lose some of the unsynced log and close no connection. */
@@ -345,6 +349,10 @@ static void disk_turn(struct server *s)
         s->log.synced = p->syncing;
         p->syncing = 0;
         replica_acknowledge(s);
+    }
+    if (now % WATERMARKS_MS == 0 && server_is_up(s)) {
+        buf_clear(&s->peer_watermarks);
+        identity_print_watermarks(server_core(s), &s->peer_watermarks);
     }
     if (p->syncing == 0 && s->log.synced < s->log.size) {
         p->syncing = s->log.size;

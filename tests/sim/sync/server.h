@@ -91,6 +91,7 @@ struct server {
     /* On disk. */
     struct journal log;
     uint32_t log_generation;
+    struct buf peer_watermarks;
     struct buf ledger_file; /* cargo.h; empty: there is none */
     struct standby_disk standby;
     uint64_t copy_id;

@@ -125,6 +125,7 @@ static void maintenance(struct scene *scene)
     wait_for(scene, "a cluster that can lose any zone", is_safe);
     admin_command(scene, replica, CLUSTER_CMD_FAILOVER, "");
     run_for(scene, scene->node_timeout_ms);
+    server_sync(&scene->servers[replica]); /* a master that lost the end of its log would rightly hand over */
     world_restart(scene->world, scene_one_in(scene, 2) ? 0 : replica);
     run_for(scene, 2 * (QUIET_TIMEOUTS * scene->node_timeout_ms + STARTUP_DELAY_MS));
     if (scene_master_of(scene, 0) != (int)replica || !is_at_risk(scene, replica))
