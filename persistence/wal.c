@@ -191,6 +191,16 @@ void wal_set_origin_time(struct wal *wal, msec_t time_ms)
     pthread_mutex_unlock(&wal->append_lock);
 }
 
+msec_t wal_origin_time(struct wal *wal)
+{
+    msec_t time_ms;
+
+    pthread_mutex_lock(&wal->append_lock);
+    time_ms = wal->origin_ms;
+    pthread_mutex_unlock(&wal->append_lock);
+    return time_ms;
+}
+
 bool wal_selected(struct wal *wal, unsigned *db)
 {
     uint16_t selected;

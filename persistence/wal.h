@@ -97,6 +97,7 @@ void wal_follow(struct wal *wal, bool following);
  * future, so that a point-in-time restore does not depend on the lag of replication. 0 returns to the node's own clock.
  */
 void wal_set_origin_time(struct wal *wal, msec_t time_ms);
+msec_t wal_origin_time(struct wal *wal);
 
 /* The next frame gets a SELECT: before the stream goes to a replica that has none (a full synchronisation). */
 void wal_select_again(struct wal *wal);

@@ -50,6 +50,7 @@ room(server_replication
         replica/full_sync_load.c
         replica/full_sync_receive.c
         replica/full_sync_resume.c
+        replica/last_writes.c
         replica/repl_acks.c
         replica/repl_apply.c
         replica/repl_apply_multi.c

@@ -8,7 +8,6 @@
  *
  * One thread does all of it with blocking calls. Whoever wants it to end changes the generation and shuts the socket down.
  */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -312,7 +311,7 @@ static void link_count_input(struct repl *r, size_t bytes, msec_t now_ms)
     atomic_fetch_add_explicit(&r->replica->input_bytes, bytes, memory_order_relaxed);
     pthread_mutex_lock(&r->link.lock);
     r->replica->last_io_ms = now_ms;
-    r->replica->saw_master_end = false;
+    last_writes_on_input(&r->replica->last_writes);
     pthread_mutex_unlock(&r->link.lock);
 }
 
@@ -344,7 +343,7 @@ static bool is_repetition(struct repl *r)
 static bool one_link(struct repl *r, const char *host, int port, unsigned generation)
 {
     struct repl_wire w = {.repl = r, .generation = generation, .owner = &wire_owner, .net.fd = -1};
-    bool was_copying, was_closed;
+    bool was_copying;
     enum err e;
 
     atomic_store(&r->link.state, REPL_LINK_CONNECTING);
@@ -357,16 +356,14 @@ static bool one_link(struct repl *r, const char *host, int port, unsigned genera
     if (e == OK)
         e = talk(&w);
     was_copying = repl_link_state(r) == REPL_LINK_SYNC;
-    was_closed = w.net.failure == NET_CLOSED || strstr(err_text(), strerror(ECONNRESET)) != NULL;
     if (!is_repetition(r))
         log_event(e == ERR_CLOSED ? LOG_NOTICE : LOG_WARNING, "primary_link_ended address=%s:%d reason=\"%s\"", host, port, err_text());
     pthread_mutex_lock(&r->link.lock);
     error_note(r, e == ERR_CLOSED ? "" : err_text());
-    if (atomic_load(&r->link.state) == REPL_LINK_CONNECTED) {
+    if (atomic_load(&r->link.state) == REPL_LINK_CONNECTED)
         r->replica->down_since_ms = clock_steady_ms();
-        r->replica->saw_master_end = was_closed && r->link.generation == generation;
-        r->replica->streamed_ms = r->link.generation != generation ? r->replica->last_io_ms : 0;
-    }
+    else
+        last_writes_on_failed_attempt(&r->replica->last_writes, clock_steady_ms());
     atomic_store(&r->link.state, r->link.host[0] != '\0' ? REPL_LINK_CONNECT : REPL_LINK_NONE);
     pthread_mutex_unlock(&r->link.lock);
     repl_wire_close(&w);
@@ -510,23 +507,18 @@ void repl_link_aim(struct repl *r, const char *host, int port, bool failover)
 void repl_link_expect_handover(struct repl *r, lsn_t offset)
 {
     pthread_mutex_lock(&r->link.lock);
-    r->replica->handover_offset = offset;
-    r->replica->handover_ms = clock_steady_ms();
+    last_writes_on_handover(&r->replica->last_writes, offset, clock_steady_ms());
     pthread_mutex_unlock(&r->link.lock);
 }
 
 bool repl_link_followed_to_end(struct repl *r)
 {
-    enum { SILENCE_MS_MAX = 1000, HANDOVER_MS_MAX = 5000 };
-    const msec_t now_ms = clock_steady_ms();
     const lsn_t tail = wal_tail(r->wal);
     bool followed;
 
     pthread_mutex_lock(&r->link.lock);
-    followed = r->replica->saw_master_end || (r->replica->streamed_ms != 0 && now_ms - r->replica->streamed_ms < SILENCE_MS_MAX) ||
-               (r->replica->handover_ms != 0 && now_ms - r->replica->handover_ms < HANDOVER_MS_MAX && tail >= r->replica->handover_offset);
-    r->replica->saw_master_end = false;
-    r->replica->streamed_ms = r->replica->handover_ms = 0;
+    followed = last_writes_are_here(&r->replica->last_writes, tail, clock_steady_ms());
+    r->replica->last_writes = (struct last_writes){0};
     pthread_mutex_unlock(&r->link.lock);
     return followed;
 }

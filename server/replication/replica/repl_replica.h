@@ -55,8 +55,8 @@ void repl_link_halt(struct repl *r);
 /* Halts the link, and then connects to this master unless the host is empty. failover: the next PSYNC makes that server the master. */
 void repl_link_aim(struct repl *r, const char *host, int port, bool failover);
 /*
- * At a promotion, after the link has halted: whether this node has followed its master to the end. That holds if the master has handed
- * over, if its process has ended, or if it was streaming until now. The answer is then reset.
+ * At a promotion, after the link has halted: whether this node has all that its master has acknowledged (last_writes.h). The answer is
+ * then reset.
  */
 bool repl_link_followed_to_end(struct repl *r);
 /* This node has become a master, so the link thread can delete an unfinished full sync. */

@@ -7,6 +7,7 @@
 #include "base/background.h"
 #include "cluster/region/region.h"
 #include "persistence/lost_writes.h"
+#include "server/replication/replica/last_writes.h"
 #include "server/replication/replica/repl_replica.h"
 #include "server/replication/replica/replica_lag.h"
 #include "server/replication/state/repl_copy_state.h"
@@ -34,10 +35,7 @@ struct repl_replica {
     bool link_frozen;         /* it must not connect: repl_link_freeze */
     pthread_cond_t link_idle; /* link_busy has become false */
     int link_fd;              /* -1; to shut it down */
-    bool saw_master_end;      /* the master has closed a streaming link, and has not answered since */
-    lsn_t handover_offset;    /* where the master has paused for a handover, */
-    msec_t handover_ms;       /* and when that was reported; 0: never */
-    msec_t streamed_ms;       /* the last input of a streaming link that this node has ended itself; 0: none */
+    struct last_writes last_writes;
     msec_t down_since_ms, last_io_ms;
     bool failover_psync;             /* the next PSYNC says FAILOVER */
     char link_error[REPL_ERROR_MAX]; /* why the last link ended; one line */

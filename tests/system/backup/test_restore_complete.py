@@ -4,14 +4,17 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import time
+from collections.abc import Callable
 from typing import Any
 
 from harness import moving
 from harness.cluster import Cluster
 from harness.in_sync import ask
+from harness.netns import Network
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
-from harness.replicas import follow, wait_caught_up
+from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
@@ -191,6 +194,65 @@ def _() -> None:
         archived(new)
     equal(keys(repository, f"--until={received}"), "a")
     refused(repository, "may not have received", f"--until={moment}")
+
+
+def lose_master(old: Server, new: Server, fall_behind: Callable[[], None], come_back: Callable[[], None]) -> tuple[Repository, str]:
+    """Kills a master that has not archived, and promotes its replica. Returns the moment before the kill."""
+    repository = Repository()
+    must(new, "CONFIG", "SET", "archive-repository", repository.path, "archive-interval", 1)
+    wait_linked(new)
+    repository.backup(old)
+    must(old, "SET", "a", 1)
+    wait_caught_up(new, old)
+    fall_behind()
+    moment = now()
+    old.kill()
+    come_back()
+    wait_until(lambda: new.info("replication")["master_link_status"] == "down", 60, "the link ends")
+    must(new, "REPLICAOF", "NO", "ONE")
+    archived(new)
+    return repository, f"--until={moment}"
+
+
+@test("a promoted replica stands in for the last moments of a killed master if it was waiting for writes")
+def _() -> None:
+    with Server() as old, Server() as new:
+        follow(new, old)
+        repository, until = lose_master(old, new, lambda: time.sleep(1), lambda: None)
+    equal(keys(repository, until), "a")
+
+
+@test("a promoted replica does not stand in for the last moments of a killed master if it was lagging")
+def _() -> None:
+    def fall_behind() -> None:
+        new.pause()
+        for _ in range(300):
+            must(old, "SET", "large", "x" * 100000)
+        must(old, "SET", "lost", 1)
+
+    with Server() as old, Server() as new:
+        follow(new, old)
+        repository, until = lose_master(old, new, fall_behind, new.resume)
+    refused(repository, "may not have received", until)
+
+
+@test("a promoted replica does not stand in for a killed master whose connection was reset after a partition")
+def _() -> None:
+    def fall_behind() -> None:
+        net.partition([old], [new])
+        must(old, "SET", "lost", 1)
+        time.sleep(2.5)
+        old.kill()
+        wait_until(lambda: "FIN-WAIT" not in subprocess.check_output(["ss", "-tn"], text=True), 60, "its kernel forgets the link", 0.2)
+
+    with Network(2) as net:
+        old, new = net.servers(cluster_enabled="no")
+        with old, new, old.namespace.inside():
+            with open("/proc/sys/net/ipv4/tcp_orphan_retries", "w") as setting:
+                setting.write("1")
+            must(new, "REPLICAOF", old.host, old.port)
+            repository, until = lose_master(old, new, fall_behind, net.heal)
+    refused(repository, "may not have received", until)
 
 
 def move_slot(r: RegionCluster, key: str, target: RegionNode) -> None:

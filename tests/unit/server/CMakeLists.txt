@@ -21,7 +21,8 @@ unit_test(copy_rules SOURCES test_copy_rules.c ${CMAKE_SOURCE_DIR}/server/replic
 unit_test(sync_peers SOURCES test_sync_peers.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_peers.c
           ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_backoff.c USES cluster)
 unit_test(replica_progress SOURCES test_replica_progress.c ${CMAKE_SOURCE_DIR}/server/replication/replica/apply_progress.c
-          ${CMAKE_SOURCE_DIR}/server/replication/replica/replica_lag.c USES base)
+          ${CMAKE_SOURCE_DIR}/server/replication/replica/replica_lag.c ${CMAKE_SOURCE_DIR}/server/replication/replica/last_writes.c
+          USES base)
 unit_test(sync_pair SOURCES test_sync_pair.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_pair.c USES cluster)
 unit_test(tls_pipe SOURCES test_tls_pipe.c USES server_whole)
 unit_test(bus_auth SOURCES test_bus_auth.c USES server_cluster)

@@ -1,7 +1,9 @@
 /*
- * test_replica_progress.c - when a replica counts as busy with a large change, and when it has caught up with its master.
+ * test_replica_progress.c - when a replica counts as busy with a large change, when it has caught up with its master, and whether
+ * it has the last writes of a master that is gone.
  */
 #include "server/replication/replica/apply_progress.h"
+#include "server/replication/replica/last_writes.h"
 #include "server/replication/replica/replica_lag.h"
 #include "tests/unit/suite.h"
 
@@ -103,6 +105,52 @@ START_TEST(lag__ends_with_the_last_byte_however_long_that_took)
 }
 END_TEST
 
+static const struct {
+    struct stream_end end;
+    bool has_all;
+} stream_ends[] = {
+    {{.by = STREAM_ENDED_BY_MASTER, .write_age_ms = 5}, true},
+    {{.by = STREAM_ENDED_BY_MASTER, .write_age_ms = 9000, .waited_ms = 9000}, true},
+    {{.by = STREAM_ENDED_BY_MASTER, .write_age_ms = 9000}, false},
+    {{.by = STREAM_ENDED_BY_MASTER, .write_age_ms = -9000}, false},
+    {{.by = STREAM_ENDED_BY_MASTER, .has_backlog = true}, false},
+    {{.by = STREAM_ENDED_BY_MASTER, .waited_ms = 9000, .tcp_silence_ms = 3000}, false},
+    {{.by = STREAM_ENDED_BY_REPLICA, .waited_ms = 500}, true},
+    {{.by = STREAM_ENDED_BY_REPLICA, .waited_ms = 1500}, false},
+    {{.by = STREAM_ENDED_BY_REPLICA, .write_age_ms = 9000}, false},
+    {{.by = STREAM_ENDED_BY_FAULT}, false},
+};
+
+START_TEST(last_writes__are_here_only_if_the_stream_was_current_at_its_end)
+{
+    struct last_writes w = {0};
+
+    last_writes_on_stream_end(&w, &stream_ends[_i].end, HOUR_MS);
+    ck_assert(last_writes_are_here(&w, 0, HOUR_MS) == stream_ends[_i].has_all);
+}
+END_TEST
+
+START_TEST(last_writes__stay_certain_only_while_every_attempt_to_connect_fails_at_once)
+{
+    struct last_writes refused = {0}, answered;
+    msec_t now_ms = HOUR_MS;
+
+    last_writes_on_stream_end(&refused, &stream_ends[0].end, now_ms);
+    for (int attempt = 0; attempt < 100; attempt++)
+        last_writes_on_failed_attempt(&refused, now_ms += 1000);
+    ck_assert(last_writes_are_here(&refused, 0, now_ms));
+
+    answered = refused;
+    last_writes_on_input(&answered);
+    last_writes_on_failed_attempt(&answered, now_ms);
+    ck_assert(!last_writes_are_here(&answered, 0, now_ms));
+
+    last_writes_on_failed_attempt(&refused, now_ms += 5000);
+    last_writes_on_failed_attempt(&refused, now_ms += 1000);
+    ck_assert(!last_writes_are_here(&refused, 0, now_ms));
+}
+END_TEST
+
 int main(void)
 {
     const int kinds = sizeof kinds_of_work / sizeof *kinds_of_work;
@@ -115,5 +163,7 @@ int main(void)
     tcase_add_test(c, progress__keeps_no_credit_for_a_later_change);
     tcase_add_test(c, lag__under_load_is_judged_by_time_and_does_not_flicker);
     tcase_add_test(c, lag__ends_with_the_last_byte_however_long_that_took);
+    tcase_add_loop_test(c, last_writes__are_here_only_if_the_stream_was_current_at_its_end, 0, sizeof stream_ends / sizeof *stream_ends);
+    tcase_add_test(c, last_writes__stay_certain_only_while_every_attempt_to_connect_fails_at_once);
     return suite_run("replica_progress", c);
 }
