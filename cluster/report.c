@@ -82,6 +82,8 @@ void report_counts(const struct cluster *c, struct report_counts *out)
             out->slots_pfail += n->slot_count;
         else
             out->slots_ok += n->slot_count;
+        if (c->now - n->unclaimed_since > c->config.node_timeout_ms)
+            out->slots_unclaimed += n->unclaimed_count;
     }
     for (unsigned t = 0; t < CODEC_COUNTERS; t++) {
         out->messages_sent += c->bus->sent[t];

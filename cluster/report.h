@@ -28,6 +28,7 @@ struct report_counts {
     uint64_t messages_sent, messages_received, links_overflowed;
     uint64_t failovers; /* how often this node has taken its master's place since the start */
     unsigned slots_migrating, slots_importing;
+    unsigned slots_unclaimed; /* their owner has given them up, and nobody has claimed them for a node timeout */
 };
 void report_counts(const struct cluster *c, struct report_counts *out);
 

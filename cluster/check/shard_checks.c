@@ -36,6 +36,9 @@ void check_slots(struct inspection *in, const struct inspected *n)
                                              "backup, or assign the slots without their keys with `redis-cli --cluster fix`."};
     static const struct advice down = {FINDING_CRITICAL, "Start the masters that are down, or repair the network between the bus ports."};
     static const struct advice open = {FINDING_WARNING, "If no resharding is running, finish it with `redis-cli --cluster fix`."};
+    static const struct advice lost = {FINDING_CRITICAL, "If all masters are running, assign the slots with `redis-cli --cluster fix`. If "
+                                                         "their shard was rolled back, restore their keys from a backup."};
+    const uint64_t unclaimed = info_text_number(n->info, "slots_unclaimed");
     const uint64_t assigned = info_text_number(n->info, "cluster_slots_assigned");
 
     if (info_text_field(n->info, "cluster_state").data == NULL)
@@ -44,6 +47,8 @@ void check_slots(struct inspection *in, const struct inspected *n)
         inspection_report(in, n, unassigned, "No master owns %" PRIu64 " of the %d slots.", SLOTS - assigned, SLOTS);
     else if (!info_text_is(n->info, "cluster_state", "ok"))
         inspection_report(in, n, down, "The node answers clients with CLUSTERDOWN.");
+    if (n->seen->row.is_master && unclaimed > 0)
+        inspection_report(in, n, lost, "The node redirects clients for %" PRIu64 " slots to a master that does not have them.", unclaimed);
     if (n->seen->row.is_master && has_open_slots(in, n))
         inspection_report(in, n, open, "The node has slots in the state migrating or importing.");
 }

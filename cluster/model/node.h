@@ -70,6 +70,7 @@ struct node {
     const uint8_t *slots; /* SLOT_BYTES: own_slots, or zeros that all nodes share until they get a slot */
     uint8_t *own_slots;
     unsigned unclaimed_count; /* of its slots, those marked "owner stopped claiming" */
+    msec_t unclaimed_since;   /* when the first of them was marked */
     unsigned replica_count;   /* nodes whose master is this one, without standby nodes */
 
     char ip[CLUSTER_IP_SIZE];

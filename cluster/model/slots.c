@@ -137,7 +137,8 @@ void slots_set_unclaimed(struct cluster *c, slot_t slot, bool unclaimed)
         return;
     if (unclaimed) {
         bit_set(c->unclaimed, slot);
-        c->owner[slot]->unclaimed_count++;
+        if (c->owner[slot]->unclaimed_count++ == 0)
+            c->owner[slot]->unclaimed_since = c->now;
     } else {
         bit_clear(c->unclaimed, slot);
         c->owner[slot]->unclaimed_count--;

@@ -42,6 +42,7 @@ static void print_open_slots(const struct cluster *core, struct buf *out)
 
     report_counts(core, &counts);
     buf_append_format(out, "slots_open:%u\r\n", counts.slots_migrating + counts.slots_importing);
+    buf_append_format(out, "slots_unclaimed:%u\r\n", counts.slots_unclaimed);
 }
 
 static void print_risk(void *context, struct cluster *core)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from harness.cluster import wait_for_replicas
+from harness.cluster import Cluster, cli, wait_for_replicas
 from harness.cluster_tool import tool
 from harness.group import Group
 from harness.in_sync import PATIENT_MS, Appender, ask, field, wait_field, wait_in_sync
@@ -175,6 +175,29 @@ def rollback_known_to_witness() -> None:
         true("rolled back to a snapshot" in tool("check", master.address, status=1), "check names the cause")
         must(master, "SYNCSET", "RESET")
         equal(ask(serving_master([master]), "EXISTS", "key"), "0")
+
+
+@test("check reports a slot that a rollback has taken from its new shard, until redis-cli has assigned it")
+def rollback_across_move() -> None:
+    if subject_is_redis():
+        skip("Redis does not notice copies of a node")
+    with Cluster(3, cluster_node_timeout=2000) as cluster:
+        target, source = cluster.owner_of("b"), cluster.owner_of("a")
+        snapshot = snapshot_of(target)
+        tool("move", target.address, "--to", target.address, "--range", "15495-15495")  # the slot of "a"
+        wait_until(lambda: ask(source, "GET", "a").startswith("-MOVED"), 60, "the slot has moved")
+        name, version = field(target, "node_id"), int(re.findall(r"confVersion (\d+)", Path(target.folder, "nodes.conf").read_text())[0])
+        saved = Path(source.folder, "nodes.conf.peers")
+        wait_until(lambda: saved.exists() and any(int(v) >= version for v in re.findall(rf"{name}\S* (\d+)", saved.read_text())), 60,
+                   "the source knows the later state")
+        roll_back(target, snapshot)
+        wait_field(target.start(), "node_identity", "rolled_back")
+        must(target, "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: target.info("cluster")["slots_unclaimed"] == "1", 60, "nobody claims the slot")
+        true("to a master that does not have them" in (text := tool("check", source.address, status=1)), text)
+        cli("--cluster", "fix", source.address, "--cluster-yes", stdin=b"yes\n")
+        wait_until(lambda: [ask(node, "SET", "a", 1) for node in (source, target)].count("OK") == 1, 60, "one master serves the slot")
+        wait_until(lambda: all(node.info("cluster")["slots_unclaimed"] == "0" for node in (source, target)), 60, "both agree")
 
 
 @test("a group's master that is rolled back loses no acknowledged write")
