@@ -130,6 +130,7 @@ static void record_slots(struct cluster_service *s, const struct cluster_map *ma
         (void)cluster_slot_owner(s->core, (slot_t)slot, &epoch);
     if (!map->replica)
         cluster_obey_contact(s);
+    slot_record_set_data_lost(snapshots_slot_record(node_snapshots(s->node)), cluster_data_lost(s->core));
     slot_record_map(snapshots_slot_record(node_snapshots(s->node)), map, epoch);
 }
 

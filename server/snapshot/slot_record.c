@@ -39,6 +39,7 @@ struct slot_record {
     bool unnoted_added;  /* all of those are in notes that are being saved */
     bool has_open; /* keys may be moving one by one, and a restore needs the logs of both nodes */
     bool news, has_slots, has_peers; /* has_peers: `peers` has been filled in, if only with nobody */
+    bool has_lost_data;
     bool replaceable; /* it has slots, and the cluster has replicas */
     bool unheard;     /* cluster_is_unheard */
     bool replaced;    /* it has become a replica by a failover, or while it was in doubt */
@@ -212,6 +213,17 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     pthread_mutex_unlock(&r->lock);
     if (emptied)
         slot_record_hurry(r);
+}
+
+void slot_record_set_data_lost(struct slot_record *r, bool has_lost_data)
+{
+    pthread_mutex_lock(&r->lock);
+    if (r->has_lost_data && !has_lost_data) {
+        drop_pending(r);
+        r->base_change.from_ms = r->base_change.time_ms = vfs_posix()->now_ms(vfs_posix()->context);
+    }
+    r->has_lost_data = has_lost_data;
+    pthread_mutex_unlock(&r->lock);
 }
 
 void slot_record_set_generation(struct slot_record *r, uint64_t number)

@@ -18,6 +18,9 @@ void slot_record_free(struct slot_record *r); /* accepts NULL */
 /* The map has changed. epoch: the configuration epoch of this node. */
 void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint64_t epoch);
 
+/* Call this before slot_record_map. A master that has lost data has its slots only from when it goes on without that data. */
+void slot_record_set_data_lost(struct slot_record *r, bool has_lost_data);
+
 /* Call this before slot_record_map, and in a group too. number: 0 on a standby node, and without regions. */
 void slot_record_set_generation(struct slot_record *r, uint64_t number);
 struct archive_generation slot_record_generation(struct slot_record *r);
