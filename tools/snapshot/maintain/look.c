@@ -242,6 +242,30 @@ static void verify_gaps(struct verify *v, size_t owner)
     ranges_free(&ranges);
 }
 
+/* Whether an owner without a backup has data that a restore would need, and may still be running. */
+static bool needs_restores(const struct catalog *c, size_t owner)
+{
+    bool has_log = false;
+
+    for (size_t i = 0; i < c->owner_count; i++)
+        if (generations_outlives(c, owner, c->owners[i].seen_ms, c->owners[owner].seen_ms))
+            return false;
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
+        if (c->histories[r->history].owner == owner && r->run.reached > 0)
+            has_log |= r->notes.node[0] == '\0' || r->notes.changes.count > 0;
+    return has_log && c->owners[owner].wrote && c->owners[owner].origin != CATALOG_DISCARDED;
+}
+
+static void verify_without_backup(struct verify *v, size_t owner)
+{
+    const struct catalog *c = v->catalog;
+
+    if (c->log_damage != NULL || !needs_restores(c, owner) || ranges_check_present(c, owner, &(bool){false}) == OK)
+        return;
+    printf("gap:owner %s: %s\n", c->owners[owner].id, err_text());
+    v->open_gaps++;
+}
+
 static bool drill_passes(struct verify *v, const struct plan_options *o)
 {
     if (drill_run(&drill, o) == OK)
@@ -290,6 +314,9 @@ static enum err verify_all(struct verify *v, const char *name)
         if (restore && strcmp(name, "latest") == 0)
             verify_restore(v, name, i);
     }
+    for (size_t i = 0; i < c->owner_count; i++)
+        if (c->owners[i].newest == NULL && (only == CATALOG_NONE || i == only))
+            verify_without_backup(v, i);
     if (restore && (strcmp(name, "latest") != 0 || c->backup_count == 0 || (only != CATALOG_NONE && c->owners[only].newest == NULL)))
         verify_restore(v, name, CATALOG_NONE);
     printf("backups:%zu\nread:%s in %.1f s\nfindings:%" PRIu64 "\nstatus:%s\n", c->backup_count, progress_bytes(v->progress.done, size),
