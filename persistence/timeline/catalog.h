@@ -46,6 +46,7 @@ struct catalog_run {
     struct archive_notes notes;
     msec_t *moved_ms; /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
     msec_t moves_from_ms, moves_to_ms; /* outside this time, its shard had the slots with which the notes begin */
+    msec_t removed_ms;                 /* from then on, the cluster has gone on without its master (removed.h); 0: never */
 };
 
 struct catalog_backup {
@@ -138,5 +139,8 @@ enum err catalog_position_at(const struct catalog *c, const struct catalog_run *
 struct frame;
 enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, lsn_t from,
                         bool (*visit)(void *context, const struct frame *f), void *context) WARN_UNUSED;
+
+/* The time of a run's first change of data from a position on, and after a time. It is 0 if there is none. */
+enum err catalog_first_write(const struct catalog *c, const struct catalog_run *r, lsn_t from, msec_t after_ms, msec_t *out) WARN_UNUSED;
 
 #endif

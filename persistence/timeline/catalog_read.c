@@ -4,10 +4,12 @@
 #include "persistence/timeline/catalog.h"
 
 #include "base/alloc.h"
+#include "persistence/frame.h"
 #include "persistence/segment_dir.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/inherited.h"
 #include "persistence/timeline/owners.h"
+#include "persistence/timeline/removed.h"
 #include "persistence/wal_reader.h"
 
 #include <inttypes.h>
@@ -293,6 +295,32 @@ enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, ls
     return e;
 }
 
+struct write_search {
+    msec_t after_ms, found_ms;
+};
+
+static bool until_write(void *context, const struct frame *f)
+{
+    struct write_search *s = context;
+
+    for (uint32_t i = 0; i < f->effects && f->head.time_ms > s->after_ms; i++) {
+        struct journal_effect effect = frame_effect(f, i);
+
+        if (journal_kind_of(&effect) != JOURNAL_MARK)
+            s->found_ms = f->head.time_ms;
+    }
+    return s->found_ms == 0;
+}
+
+enum err catalog_first_write(const struct catalog *c, const struct catalog_run *r, lsn_t from, msec_t after_ms, msec_t *out)
+{
+    struct write_search s = {.after_ms = after_ms};
+
+    TRY(catalog_frames(c, r, from, until_write, &s));
+    *out = s.found_ms;
+    return OK;
+}
+
 /* ---- Life ---- */
 
 static bool has_discarded(const struct catalog *c, uint64_t generation)
@@ -326,6 +354,8 @@ enum err catalog_read_with(struct stored r, struct catalog_options o, struct cat
     if (inherited_read(c) != OK && c->log_damage == NULL)
         c->log_damage = error_copy();
     if (owners_assign(c) != OK && c->log_damage == NULL)
+        c->log_damage = error_copy();
+    if (removed_find(c) != OK && c->log_damage == NULL)
         c->log_damage = error_copy();
     replaced_runs_shorten(c);
     if (o.ignored_generation != 0 && !has_discarded(c, o.ignored_generation)) {

@@ -9,6 +9,7 @@
  *     received the log (takeover.h).
  * (4) When another region becomes active, the runs of the former one end, and their claims lose against all later ones, whatever their
  *     epochs are (generations.h).
+ * (5) So do the claims of a master that has been removed from the cluster (removed.h).
  */
 #include "persistence/timeline/claims.h"
 
@@ -114,12 +115,19 @@ static bool succeeds(const struct claims *c, const struct claim *later, const st
            (c->time_ms == INT64_MAX ? is_deliberate : reaches(c, later->until_ms));
 }
 
+static bool is_removed(const struct claims *c, const struct catalog_run *r)
+{
+    return r->removed_ms != 0 && c->time_ms >= r->removed_ms;
+}
+
 static bool beats(const struct claims *c, const struct claim *a, const struct claim *b)
 {
     if (b->history == CATALOG_NONE || b->run == NULL)
         return true;
     if (active_until(c, a->run) != active_until(c, b->run))
         return active_until(c, a->run) > active_until(c, b->run);
+    if (is_removed(c, a->run) != is_removed(c, b->run))
+        return is_removed(c, b->run);
     if (succeeds(c, a, b))
         return true;
     if (succeeds(c, b, a))

@@ -14,7 +14,6 @@
 #include "persistence/timeline/owners.h"
 
 #include "base/alloc.h"
-#include "persistence/frame.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/discarded.h"
 #include "persistence/timeline/generations.h"
@@ -98,44 +97,27 @@ static void join_nodes_without_slots(struct grouping *g)
 
 /* ---- Successors ---- */
 
-struct write_search {
-    msec_t after_ms, found_ms;
-};
-
-static bool until_write(void *context, const struct frame *f)
-{
-    struct write_search *s = context;
-
-    for (uint32_t i = 0; i < f->effects && f->head.time_ms > s->after_ms; i++) {
-        struct journal_effect effect = frame_effect(f, i);
-
-        if (journal_kind_of(&effect) != JOURNAL_MARK)
-            s->found_ms = f->head.time_ms;
-    }
-    return s->found_ms == 0;
-}
-
 /*
  * The time of a history's first archived write after a position and a time; 0 if there is none. A damaged segment counts as a write at the
  * end of its run, so that it spoils only the restores that need it. A run without notes cannot even be placed in time then.
  */
 static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t after_ms)
 {
-    struct write_search s = {.after_ms = after_ms};
+    msec_t found_ms = 0;
 
-    for (size_t i = 0; i < g->c->run_count && s.found_ms == 0; i++) {
+    for (size_t i = 0; i < g->c->run_count && found_ms == 0; i++) {
         const struct catalog_run *r = &g->c->runs[i];
         enum err e;
 
         if (r->history != history || r->run.reached_ms <= after_ms || g->failure != OK)
             continue;
-        e = catalog_frames(g->c, r, from, until_write, &s);
+        e = catalog_first_write(g->c, r, from, after_ms, &found_ms);
         if (e != OK)
-            s.found_ms = r->run.reached_ms;
+            found_ms = r->run.reached_ms;
         if (e == ERR_IO || !r->noted)
             g->failure = e;
     }
-    return s.found_ms;
+    return found_ms;
 }
 
 /* The archiver notices a promotion up to a second late, so the first write may be earlier than the notes say. */
@@ -244,14 +226,33 @@ static void join_by_group_id(struct grouping *g, const size_t *order, size_t at)
         }
 }
 
+/* The only master of a cluster has no peers that would relate its histories after it has lost its data. Either may be the wanted one. */
+static void split_by_node_id(struct grouping *g, const size_t *order, size_t at)
+{
+    const struct catalog *c = g->c;
+    const struct catalog_run *own = c->histories[order[at]].last_run;
+    const char *root = c->histories[owners_root_since_reset(c, order[at])].replid;
+
+    if (own == NULL || own->notes.changes.count == 0 || restored_is_marked(root) || restored_is_marked_reset(root))
+        return;
+    for (size_t i = at; i-- > 0 && g->beside[order[at]] == CATALOG_NONE;) {
+        const struct catalog_run *earlier = c->histories[order[i]].last_run;
+
+        if (earlier != NULL && strcmp(earlier->notes.node, own->notes.node) == 0)
+            g->beside[order[at]] = order[i];
+    }
+}
+
 static void join_successors(struct grouping *g, const size_t *order, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const struct catalog_history *young = &g->c->histories[order[i]];
         size_t before = predecessor_of(g, order, i);
 
-        if (before == CATALOG_NONE)
+        if (before == CATALOG_NONE) {
             join_by_group_id(g, order, i);
+            split_by_node_id(g, order, i);
+        }
         if (before == CATALOG_NONE || group_of(g, before) == group_of(g, order[i]))
             continue;
         if (!has_left_cluster(young) && !is_cluster_failover(&g->c->histories[before], young) && ran_side_by_side(g, before, order[i]))

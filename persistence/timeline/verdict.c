@@ -118,6 +118,28 @@ static void takeover_check(struct judge *j, const struct catalog_backup *b, size
         lack_add(j->lacks, LACK_ALL_SLOTS, LACK_TAKEOVER, "the archive of the master of that time ends earlier, and " TAKEOVER_DOUBT);
 }
 
+/*
+ * Adds a lack if a later master has gone on without the backup's data, as a group does that has lost it on all nodes. Until that master
+ * takes a write, the end of the archive is still that of the lost data, which an operator may be about to restore.
+ */
+static void new_start_check(struct judge *j, const struct question *q, size_t history)
+{
+    const struct catalog *c = j->catalog;
+    const msec_t time_ms = q->until.time_ms;
+
+    if (q->backup->manifest.cluster || q->until.position != UINT64_MAX)
+        return;
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+
+        if (h->owner != j->owner || h->started_ms <= c->histories[history].started_ms || h->started_ms > time_ms)
+            continue;
+        if (!generations_superseded(h, time_ms) && !catalog_continues(c, i, q->backup, 0) && (time_ms != INT64_MAX || h->wrote))
+            lack_add(j->lacks, LACK_ALL_SLOTS, LACK_GAP,
+                     "a later master has gone on without the data of backup %s, so it needs a new backup", q->backup->name);
+    }
+}
+
 static void find_by_node(struct judge *j, const struct question *q, size_t node, struct sources *out)
 {
     const struct catalog_backup *b = q->backup;
@@ -129,6 +151,7 @@ static void find_by_node(struct judge *j, const struct question *q, size_t node,
                  b->name);
         return;
     }
+    new_start_check(j, q, history);
     source_aim(j, sources_add(out, &b->manifest, n), history, &q->until);
     takeover_check(j, b, node, history, out->all[out->count - 1].until.time_ms);
 }

@@ -11,7 +11,8 @@ from typing import Any
 
 from harness import moving
 from harness.cluster import Cluster
-from harness.in_sync import ask
+from harness.cluster_tool import tool
+from harness.in_sync import ask, field, wait_field
 from harness.netns import Network
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
 from harness.replicas import follow, wait_caught_up, wait_linked
@@ -253,6 +254,101 @@ def _() -> None:
             must(new, "REPLICAOF", old.host, old.port)
             repository, until = lose_master(old, new, fall_behind, net.heal)
     refused(repository, "may not have received", until)
+
+
+def lose_data(r: Regions, nodes: list[RegionNode]) -> None:
+    r.wait_caught_up()
+    wait_archived(r)
+    r.kill(nodes)
+    for node in nodes:
+        for part in ("log", "store"):
+            shutil.rmtree(f"{node.folder}/{part}")
+    r.start(nodes)
+
+
+@test("the time in which a shard without its data has waited is not restored as an empty shard", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=2, **options) as r:
+        repository.backup(r.east[0])
+        write(r, "a")
+        lose_data(r, [master := r.owner_of("a")])
+        wait_field(master, "data_loss_detected", 1)
+        waiting = now()
+        must(master, "CLUSTER", "FAILOVER", "TAKEOVER")
+        write(r, "{a}new")
+        wait_archived(r)
+    refused(repository, "is archived until", f"--until={waiting}")
+    equal([keys(repository, f"--until={waiting}", "--allow-incomplete"), keys(repository, "--until=latest")], ["a", "{a}new"])
+
+
+@test("latest is refused once the only master of a cluster has lost its data and has taken new writes", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, **options) as r:
+        repository.backup(r.east[0])
+        write(r, "old")
+        lose_data(r, r.east)
+        wait_field(r.east[0], "data_loss_detected", 1)
+        must(r.east[0], "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_restorable(r.east[0], "0")
+        equal(keys(repository, "--until=latest"), "old")
+        write(r, "new")
+        wait_archived(r)
+    text = repository.run("export", "--until=latest", "latest", temporary_folder() + "/dump.rdb", status=1)
+    true("choose one with --owner" in text, text)
+
+
+@test("a replica that was made a master and then removed does not keep the slots of its shard in the archive")
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with Server(cluster=True, **options) as master, Server(cluster=True, **options) as replica:
+        tool("create", master.address, replica.address, "--shards", 1, "--copies", 2, "--force")
+        master, replica = sorted((master, replica), key=lambda node: field(node, "role"))
+        name = field(replica, "node_id")
+        repository.backup(master)
+        master.stop()
+        must(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: ask(replica, "SET", "test", 1) == "OK", 60, "the replica serves")
+        during = now()
+        archived(replica)
+        replica.kill()
+        must(master.start(), "CLUSTER", "FORGET", name)
+        wait_until(lambda: ask(master, "SET", "new", 1) == "OK", 60, "the former master serves")
+        archived(master)
+        equal([keys(repository, f"--until={until}") for until in (during, "latest", "all")], ["test", "new", "new"])
+
+
+@test("a group that goes on without its data reports that it needs a backup, and its old data is the latest only until a write", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(witnesses=1, **options) as r:
+        repository.backup(r.east[0])
+        write(r, "old")
+        lose_data(r, r.east)
+        wait_until(lambda: ask(r.east[0], "SYNCSET", "RESET") == "OK", 60, "the loss is accepted")
+        wait_restorable(r.east[0], "0")
+        equal(keys(repository, "--until=latest"), "old")
+        write(r, "new")
+        wait_archived(r)
+        refused(repository, "needs a new backup", "--until=latest")
+        true("status:gap" in repository.run("verify", status=1), "verify agrees")
+        repository.backup(r.east[0])
+        wait_restorable(r.east[0], "1")
+        equal(keys(repository, "--until=latest"), "new")
+
+
+@test("verify reports a server that archives but has no backup")
+def _() -> None:
+    repository = Repository()
+    with Server() as first, Server(**archiving(repository)) as second:
+        repository.backup(first)
+        must(second, "SET", "key", 1)
+        archived(second)
+        wait_restorable(second, "0")
+        true("has no backup" in (text := repository.run("verify", status=1)) and "status:gap" in text, text)
+        repository.backup(second)
+        repository.run("verify")
 
 
 def move_slot(r: RegionCluster, key: str, target: RegionNode) -> None:

@@ -47,8 +47,9 @@ struct region {
     unsigned owner[LIFE_RANGES];
     uint64_t epoch;
     struct archive_generation generation;
-    bool is_alone;               /* it has no standby any more */
-    unsigned site, standby_site; /* a part of the node ids */
+    bool is_alone;                 /* it has no standby any more */
+    unsigned site, standby_site;   /* a part of the node ids */
+    unsigned replaced[2 * SHARDS]; /* likewise: how often each node has been removed and replaced */
 };
 
 struct life {
@@ -150,9 +151,9 @@ static bool uses_repository(const struct life *l, const struct region *r)
     return !l->o.one_region || r->generation.number % 2 == 1;
 }
 
-static void node_id(unsigned site, unsigned node, char out[ARCHIVE_NODE_ID_BYTES + 1])
+static void node_id(const struct region *r, unsigned site, unsigned node, char out[ARCHIVE_NODE_ID_BYTES + 1])
 {
-    snprintf(out, ARCHIVE_NODE_ID_BYTES + 1, "%020x%020x", site, node);
+    snprintf(out, ARCHIVE_NODE_ID_BYTES + 1, "%020x%010x%010x", site, r != NULL ? r->replaced[node] : 0, node);
 }
 
 static void peers_note(const struct region *r, struct archive_notes *notes)
@@ -161,7 +162,7 @@ static void peers_note(const struct region *r, struct archive_notes *notes)
 
     buf_clear(&notes->peers);
     for (unsigned i = 0; i < 4 * SHARDS; i++) {
-        node_id(i % 2 == 0 ? r->site : r->standby_site, i / 2, id);
+        node_id(r, i % 2 == 0 ? r->site : r->standby_site, i / 2, id);
         buf_append(&notes->peers, id, ARCHIVE_NODE_ID_BYTES);
     }
 }
@@ -370,9 +371,9 @@ static void term_begin(struct life *l, struct region *r, unsigned shard, bool un
     s->first = l->o.archive_faults && below(l, 6) == 0 ? s->tail : 0; /* a rewind or a full sync has begun its log anew */
     r->epoch++;
     if (l->o.group)
-        node_id(0, 0, t->notes.group);
+        node_id(NULL, 0, 0, t->notes.group);
     else
-        node_id(r->site, 2 * shard + s->master, t->notes.node);
+        node_id(r, r->site, 2 * shard + s->master, t->notes.node);
     for (unsigned range = 0; range < LIFE_RANGES && !l->o.group; range++)
         if (r->owner[range] == shard)
             slots_note(l, r, range, ARCHIVE_SLOT_OWNED);
@@ -434,6 +435,20 @@ static void fail_over(struct life *l, struct region *r)
     remember(l);
 }
 
+/* All nodes of a shard return empty, and an operator accepts that. A group then needs a backup, which is a fault of its archive. */
+static void lose_data(struct life *l, struct region *r)
+{
+    const unsigned shard = r->owner[below(l, LIFE_RANGES)];
+    struct shard *s = &r->shards[shard];
+
+    tell(l, r, "data lost in shard", shard);
+    s->down = true;
+    pass(l, 2);
+    *s = (struct shard){.master = s->master ^ 1};
+    term_begin(l, r, shard, true);
+    remember(l);
+}
+
 static void disturb_archive(struct life *l, struct region *r)
 {
     const unsigned shard = below(l, l->shard_count);
@@ -455,6 +470,23 @@ static void local_events(struct life *l, struct region *r, unsigned count)
         events[below(l, sizeof events / sizeof *events)](l, r);
         pass(l, below(l, 3));
     }
+}
+
+/* A replica is cut off, made a master and removed. Its own master goes on with the smaller epoch. */
+static void take_over_and_remove(struct life *l)
+{
+    struct region *r = &l->active;
+    const unsigned shard = r->owner[below(l, LIFE_RANGES)];
+
+    tell(l, r, "test takeover in shard", shard);
+    archive_all(l, r);
+    l->other = *r;
+    term_begin(l, &l->other, shard, true);
+    pass(l, 1 + below(l, 3));
+    archive(l, &l->other, &l->other.shards[shard]);
+    r->replaced[2 * shard + l->other.shards[shard].master]++;
+    pass(l, 1);
+    archive_all(l, r);
 }
 
 /* ---- Changes of the active region ---- */
@@ -535,6 +567,10 @@ void life_go_on(struct life *l)
 
     if (below(l, 3) == 0 && !l->active.is_alone)
         events[below(l, sizeof events / sizeof *events)](l);
+    else if (l->o.archive_faults && below(l, 8) == 0)
+        lose_data(l, &l->active);
+    else if (!l->o.group && below(l, 8) == 0)
+        take_over_and_remove(l);
     else
         local_events(l, &l->active, 1);
     pass(l, 1);

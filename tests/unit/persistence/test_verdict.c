@@ -112,6 +112,8 @@ static bool check_moment(struct trial *t, struct judge *judge, const struct life
     bool complete;
 
     q.backup = sources_backup_before(t->catalog, t->owner, &q.until, 0);
+    if (q.backup == NULL && t->options.archive_faults && t->options.group) /* the group may have lost the data of all its backups */
+        return false;
     require(t, q.backup != NULL, "a restore is refused", m->time_ms, "there is no backup");
     complete = verdict_at(judge, &q, &v);
     restored = restore(t, &v.sources, data);
