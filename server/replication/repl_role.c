@@ -71,7 +71,9 @@ enum err repl_role_begin_history(struct repl *r, bool has_all_writes)
 /* Under role.lock; the link does nothing any more. */
 enum err repl_role_lead(struct repl *r)
 {
-    TRY(repl_role_begin_history(r, repl_link_followed_to_end(r) || repl_sync_is_on(r)));
+    const bool is_member = !atomic_exchange(&r->role.is_reset, false) && repl_sync_is_on(r);
+
+    TRY(repl_role_begin_history(r, repl_link_followed_to_end(r) || is_member));
     TRY(repl_copy_lead(r));
     repl_sync_set_role(r, false);
     wal_follow(r->wal, false);
@@ -207,14 +209,32 @@ static enum err reset(struct repl *r)
     return e;
 }
 
+/* A master without a lease may have been replaced. Its archive must not go on as if it had been the master all the time. */
+static enum err mark_reset(struct repl *r)
+{
+    struct commit_view view;
+    enum err e = OK;
+
+    commit_gate_look(node_commit_gate(r->node), &view);
+    pthread_mutex_lock(&r->role.lock);
+    if (node_is_replica(r->node))
+        atomic_store(&r->role.is_reset, true);
+    else if (!view.open)
+        e = repl_role_begin_history(r, false);
+    pthread_mutex_unlock(&r->role.lock);
+    return e;
+}
+
 enum err repl_sync_reset(struct repl *r)
 {
     enum err e;
 
     if (!atomic_load(&r->synchronous))
         return err_set(ERR_INVALID, "synchronous replication is off");
-    if (node_has_bus(r->node))
+    if (node_has_bus(r->node)) {
+        TRY(mark_reset(r));
         return repl_sync_reset_record(r);
+    }
     pthread_mutex_lock(&r->role.lock);
     if ((e = check_may_lead(r)) == OK && (e = reset(r)) == OK && repl_is_failing_over(r))
         failover_end(r);

@@ -31,6 +31,7 @@ struct repl_role {
     _Atomic int failover_state;    /* enum repl_failover_state; changed under `lock` */
     atomic_bool failover_refused;  /* set by the link, which then rests until the tick has taken the role back */
     atomic_bool failover_has_term; /* set by the link: a synchronous target has saved its new term, and then failed */
+    atomic_bool is_reset;          /* SYNCSET RESET is promoting this replica, which may have missed committed writes */
 };
 
 enum repl_link_state { /* as ROLE tells them */

@@ -12,6 +12,7 @@ from typing import Any
 from harness import moving
 from harness.cluster import Cluster
 from harness.cluster_tool import tool
+from harness.group import Group, GroupNode
 from harness.in_sync import ask, field, wait_field
 from harness.netns import Network
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
@@ -336,6 +337,50 @@ def _() -> None:
         repository.backup(r.east[0])
         wait_restorable(r.east[0], "1")
         equal(keys(repository, "--until=latest"), "new")
+
+
+def reset_alone(survivor: GroupNode) -> None:
+    must(survivor.start(), "CONFIG", "SET", "sync-min-copies", 1)
+    wait_until(lambda: ask(survivor, "SYNCSET", "RESET") == "OK", 60, "the set is reset")
+    wait_until(lambda: ask(survivor, "SET", "new", 1) == "OK", 60, "the survivor serves")
+    archived(survivor)
+
+
+@test("a group's replica that was down and is promoted by a reset does not stand in for the time that it has missed")
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with Group(**options) as group:
+        master, survivor = group.master(), group.replicas()[0]
+        repository.backup(master)
+        archived(master)
+        must(master, "CONFIG", "SET", "archive-repository", "")
+        wait_restorable(master, "-1")
+        survivor.kill()
+        wait_until(lambda: ask(master, "SET", "lost", 1) == "OK", 60, "the master goes on")
+        moment = now()
+        for node in group.others(survivor):
+            node.kill()
+        reset_alone(survivor)
+        refused(repository, "may not have received", f"--until={moment}")
+        equal(keys(repository, "--until=latest"), "new")
+
+
+@test("a group's former master that is reset after its successor was lost counts again, and the successor keeps its own time")
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with Group(**options) as group:
+        survivor = group.master()
+        repository.backup(survivor)
+        group.wait_healthy()
+        survivor.kill()
+        successor = group.master(group.others(survivor))
+        must(successor, "SET", "lost", 1)
+        moment = now()
+        archived(successor)
+        for node in group.others(survivor):
+            node.kill()
+        reset_alone(survivor)
+        equal([keys(repository, f"--until={until}") for until in (moment, "latest")], ["lost", "new"])
 
 
 @test("verify reports a server that archives but has no backup")
