@@ -42,14 +42,15 @@ def _() -> None:
 @test("trimming half of a long stream on disk reads a small part of what walking over that half reads", seconds=600)
 def _() -> None:
     if subject_is_redis():
-        skip("it looks at Cairn's block cache")
-    with Server(enable_debug_command="yes") as server:
+        skip("it looks at Cairn's threads")
+    with Server(enable_debug_command="yes", workers=1) as server:
         def blocks_of(*words: object) -> int:
+            """The compaction that follows a trim reads much more, so only the threads that execute commands count."""
             restart(server)
-            before = int(server.info("everything")["store_cache_misses"])
             with server.connect(timeout=120) as c:
+                before = server.read_calls_of("worker-0", "pool")
                 c.must(*words)
-            return int(server.info("everything")["store_cache_misses"]) - before
+                return server.read_calls_of("worker-0", "pool") - before
 
         with server.connect(timeout=120) as c:
             pour(c, (*fill_commands("stream", "s", 0, 240000), ("DEBUG", "DRAIN")))

@@ -294,14 +294,20 @@ class Server:
         with open(f"/proc/{self.pid}/io") as f:
             return int(dict(line.split(": ") for line in f)[name])
 
-    def read_calls_of_worker(self) -> int:
-        """How many system calls for reading its first worker has made. Those that read sockets with recv or io_uring do not count."""
+    def read_calls_of(self, *threads: str) -> int:
+        """How many system calls for reading the threads of these names have made. Reading sockets with recv or io_uring does not count."""
+        counts = []
         for task in os.listdir(f"/proc/{self.pid}/task"):
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):       # a thread may end meanwhile
                 with open(f"/proc/{self.pid}/task/{task}/comm") as name, open(f"/proc/{self.pid}/task/{task}/io") as io:
-                    if name.read() == "worker-0\n":
-                        return int(dict(line.split(": ") for line in io)["syscr"])
-        raise AssertionError("the server has no thread worker-0")
+                    if name.read().strip() in threads:
+                        counts.append(int(dict(line.split(": ") for line in io)["syscr"]))
+        if not counts:
+            raise AssertionError(f"the server has no thread {' or '.join(threads)}")
+        return sum(counts)
+
+    def read_calls_of_worker(self) -> int:
+        return self.read_calls_of("worker-0")
 
     def disk_bytes(self):
         total = 0
