@@ -14,6 +14,7 @@
 #include "cluster/failover/failover_state.h"
 #include "cluster/failover/role.h"
 #include "cluster/model/action.h"
+#include "cluster/region/removal.h"
 
 enum {
     SETTLE_MS = 2000, /* a move must be due for so long, in case this node's view is about to change */
@@ -164,13 +165,21 @@ static struct node *least_covered(const struct cluster *c, const struct copies *
     return best;
 }
 
+/* An activation can name a master whose shard has been removed since. */
+static bool lacks_master(const struct cluster *c)
+{
+    const struct node *master = c->myself->master;
+
+    return c->region->displaced || !has_active_master(c->myself) || (master->slot_count == 0 && removal_has(c, master->id));
+}
+
 /* NULL if this node stays where it is. A replica cannot become a spare again, so one without a master goes somewhere in any case. */
 static struct node *choose_master(const struct cluster *c)
 {
     struct copies *all = count_copies(c);
     struct node *master = my_uncovered(c, all);
 
-    if (master == NULL && !node_is_master(c->myself) && (c->region->displaced || !has_active_master(c->myself)))
+    if (master == NULL && !node_is_master(c->myself) && lacks_master(c))
         master = least_covered(c, all);
     free(all);
     return master;
