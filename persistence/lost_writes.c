@@ -30,7 +30,7 @@ enum { CHUNK_BYTES = 1 << 20, STAMP_BYTES = 16 /* 20261121T121314Z */, DB_NONE =
 static const struct file_kind {
     const char *prefix;
     enum cause cause;
-} writes = {"lost-writes-", CAUSE_CLIENT}, imports = {"lost-imports-", CAUSE_IMPORT};
+} writes = {"lost-writes-", CAUSE_CLIENT}, imports = {"lost-imports-", CAUSE_IMPORT}, tails = {"lost-tail-", CAUSE_CLIENT};
 
 /* ---- Names ---- */
 
@@ -119,13 +119,15 @@ enum err lost_writes_bound(struct vfs *vfs, const char *dir, uint64_t bytes_max)
 {
     for (;;) {
         struct listing w = {.kind = &writes, .vfs = vfs, .dir = dir}, i = {.kind = &imports, .vfs = vfs, .dir = dir};
+        struct listing t = {.kind = &tails, .vfs = vfs, .dir = dir};
         char path[VFS_PATH_MAX];
 
         TRY(list(&w));
         TRY(list(&i));
-        if (w.sum.bytes + i.sum.bytes <= bytes_max || (w.sum.files < 2 && i.sum.files == 0))
+        TRY(list(&t));
+        if (w.sum.bytes + i.sum.bytes + t.sum.bytes <= bytes_max || (w.sum.files < 2 && i.sum.files + t.sum.files == 0))
             return OK;
-        vfs_path(path, dir, i.sum.files > 0 ? i.oldest : w.oldest);
+        vfs_path(path, dir, i.sum.files > 0 ? i.oldest : t.sum.files > 0 ? t.oldest : w.oldest);
         log_event(LOG_WARNING, "lost_writes_removed file=%s", path);
         TRY(vfs->unlink(vfs->context, path));
     }
@@ -393,4 +395,15 @@ enum err lost_writes_save_imports(struct vfs *vfs, struct wal *wal, const char *
     TRY(lost_writes_sum(vfs, dir, &taken));
     bytes_max -= taken.bytes < bytes_max ? taken.bytes : bytes_max;
     return find_or_save((struct listing){.kind = &imports, .vfs = vfs, .dir = dir}, wal, from, bytes_max, out);
+}
+
+enum err lost_writes_save_tail(struct vfs *vfs, struct wal *wal, const char *dir, uint64_t bytes_max, struct lost_writes *out)
+{
+    const lsn_t tail = wal_tail(wal);
+    struct lost_writes_sum taken;
+
+    TRY(lost_writes_sum(vfs, dir, &taken));
+    bytes_max -= taken.bytes < bytes_max ? taken.bytes : bytes_max;
+    return find_or_save((struct listing){.kind = &tails, .vfs = vfs, .dir = dir}, wal, tail > bytes_max / 2 ? tail - bytes_max / 2 : 0,
+                        bytes_max, out);
 }

@@ -9,6 +9,8 @@
  *
  * The changes of slot moves are left out too (engine/set/slot/cause.h), because they would delete or revert keys that no client has
  * changed. Imported keys go to a file lost-imports-... of the same form: if their source has deleted them, these are the last copies.
+ *
+ * If the position at which the lost writes begin is not known, the end of the log goes to a file lost-tail-... instead.
  */
 #ifndef CAIRN_PERSISTENCE_LOST_WRITES_H
 #define CAIRN_PERSISTENCE_LOST_WRITES_H
@@ -43,14 +45,17 @@ enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn
 enum err lost_writes_save_imports(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max,
                                   struct lost_writes *out) WARN_UNUSED;
 
-/* Of the files of clients' writes. */
+/* The same for the last writes of clients, whether they are lost or not. They get half of what the other files leave of bytes_max. */
+enum err lost_writes_save_tail(struct vfs *vfs, struct wal *wal, const char *dir, uint64_t bytes_max, struct lost_writes *out) WARN_UNUSED;
+
+/* Of the files of clients' lost writes. */
 struct lost_writes_sum {
     uint64_t files, commands, bytes;
     char last[LOST_WRITES_NAME_MAX]; /* the newest; "" */
 };
 enum err lost_writes_sum(struct vfs *vfs, const char *dir, struct lost_writes_sum *out) WARN_UNUSED;
 
-/* Removes the oldest files, beginning with the imports, until all have at most bytes_max. The newest file of clients' writes stays. */
+/* Removes the oldest files, first imports and then tails, until all have at most bytes_max. The newest file of lost writes stays. */
 enum err lost_writes_bound(struct vfs *vfs, const char *dir, uint64_t bytes_max) WARN_UNUSED;
 
 #endif

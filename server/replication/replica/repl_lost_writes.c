@@ -3,8 +3,8 @@
  * writes to a whole copy: they are saved to a file first (persistence/lost_writes.h).
  *
  * The primary is asked for its history before PSYNC, with INFO, which Redis and Cairn both answer: its id, the ids before it
- * and where they end. A primary that refuses INFO leaves the branch unknown; that is logged, and nothing is saved. So is a
- * history that has nothing in common with ours: an operator has given this node to another primary.
+ * and where they end. A primary that refuses INFO leaves the branch unknown; that is logged, and nothing is saved. Outside a
+ * cluster or group, so is a history that has nothing in common with ours: an operator has given this node to another primary.
  */
 #include <stdio.h>
 
@@ -116,6 +116,21 @@ static enum err save_imports(struct repl *r, lsn_t branch)
     return OK;
 }
 
+/* The master no longer remembers this node's history after many failovers, or this node's shard has been removed. */
+static enum err save_tail(struct repl *r)
+{
+    const bool was_master = control_get(r->control).source[0] == '\0';
+    struct lost_writes saved;
+
+    if (!node_has_bus(r->node) || !was_master || repl_key_count(r) == 0)
+        return OK;
+    TRY(lost_writes_save_tail(vfs_posix(), r->wal, node_dir(r->node), bytes_max(r), &saved));
+    if (saved.name[0] != '\0')
+        log_event(LOG_WARNING, "lost_tail_saved file=%s/%s commands=%llu bytes=%llu", node_dir(r->node), saved.name,
+                  (unsigned long long)saved.commands, (unsigned long long)saved.bytes);
+    return lost_writes_bound(vfs_posix(), node_dir(r->node), bytes_max(r));
+}
+
 enum err repl_lost_save(struct repl *r, const struct repl_peer_history *primary)
 {
     lsn_t tail = wal_tail(r->wal), branch;
@@ -128,7 +143,7 @@ enum err repl_lost_save(struct repl *r, const struct repl_peer_history *primary)
     wal_history(r->wal, &own);
     if (!history_branch(&own, tail, &primary->history, primary->tail, &branch)) {
         log_event(LOG_NOTICE, "primary_has_another_history own=%s primary=%s", own.replid, primary->history.replid);
-        return OK;
+        return save_tail(r);
     }
     if (branch >= tail)
         return OK;

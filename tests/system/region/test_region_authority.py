@@ -1,9 +1,10 @@
 """Which region is active after nodes were removed or replaced, and after a shard of the active region has lost all its data."""
 import shutil
 import subprocess
+from pathlib import Path
 
 from harness.cluster_tool import tool
-from harness.in_sync import PATIENT_MS, ask
+from harness.in_sync import PATIENT_MS, ask, wait_field
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
 from harness.runner import equal, test, true
 from harness.server import must, wait_until
@@ -96,6 +97,27 @@ def both_empty() -> None:
         r.start(r.east)
         r.wait_caught_up()
         equal([ask(node, "DBSIZE") for node in r.nodes], ["1"] * 3)
+
+
+@test("a former master whose shard was removed after the promotion saves the end of its log, and copies another shard", seconds=240)
+def shard_removed() -> None:
+    with RegionCluster(shards=2) as r:
+        old = r.owner_of("a")
+        r.wait_caught_up()
+        r.kill(r.west)
+        must(old, "SET", "a", "never replicated")
+        r.kill(r.east)
+        r.start(r.west)
+        r.promote()
+        r.settle()
+        removed = r.owner_of("a")
+        kept, = (node for node in r.west if node is not removed)
+        tool("remove", kept.address, removed.address, "--force")
+        r.start(r.east)
+        wait_field(old, "master_link_status", "up")
+        saved, = Path(old.folder).glob("lost-tail-*.resp")
+        true(b"never replicated" in saved.read_bytes(), "the write is in the file")
+        wait_until(lambda: ask(old, "CLUSTER", "NODES").count("noaddr") == 0, 60, "the removed master is forgotten")
 
 
 @test("a promotion whose nodes were killed behind a cut link leaves nothing in the kernel that could demote production")
