@@ -232,8 +232,10 @@ void bus_link_announce(struct link *l)
                                         .peer_ip = inbound ? l->peer : NULL});
 }
 
+enum failure { FAILURE_OF_TLS, FAILURE_OF_SECRET };
+
 /* A refused peer tries again at every tick, so only some failures are logged. */
-static void note_failure(struct link *l, const char *event, const char *reason)
+static void note_failure(struct link *l, enum failure failure, const char *reason)
 {
     struct bus *b = l->bus;
     const uint64_t now = uv_now(&b->loop);
@@ -245,7 +247,10 @@ static void note_failure(struct link *l, const char *event, const char *reason)
     if (now - b->logged_ms < LOG_PAUSE_MS && b->logged_ms != 0)
         return;
     b->logged_ms = now;
-    log_event(LOG_WARNING, "%s peer=%s inbound=%d error=\"%s\"", event, l->peer, bus_link_is_inbound(l), reason);
+    if (failure == FAILURE_OF_TLS)
+        log_event(LOG_WARNING, "bus_tls_failed peer=%s inbound=%d error=\"%s\"", l->peer, bus_link_is_inbound(l), reason);
+    else
+        log_event(LOG_WARNING, "bus_auth_failed peer=%s inbound=%d error=\"%s\"", l->peer, bus_link_is_inbound(l), reason);
 }
 
 static bool is_authenticating(const struct link *l)
@@ -258,7 +263,7 @@ static void authenticate(struct link *l)
     const enum err e = bus_auth_handshake(l->auth, &l->bus->policy.keys, &l->in, &l->handshake);
 
     if (e == ERR_INVALID)
-        note_failure(l, "bus_auth_failed", err_text());
+        note_failure(l, FAILURE_OF_SECRET, err_text());
     transmit(l, buf_slice(&l->handshake));
     buf_free(&l->handshake);
     if (e == ERR_AGAIN || l->closing)
@@ -283,7 +288,7 @@ static void decrypt(struct link *l, struct slice bytes)
     const enum err e = tls_pipe_receive(l->tls, bytes, &l->in, &out);
 
     if (e != OK && e != ERR_CLOSED)
-        note_failure(l, "bus_tls_failed", err_text());
+        note_failure(l, FAILURE_OF_TLS, err_text());
     push(l, buf_slice(&out)); /* also why it failed */
     buf_free(&out);
     if (e != OK)
@@ -326,7 +331,7 @@ static void deliver(struct link *l)
         if (l->up && !atomic_load(&b->stopping))
             b->message(b->context, l->id, l->in.data + (message.data - l->in.data), message.size, l->tls != NULL);
     if (e == ERR_INVALID)
-        note_failure(l, "bus_auth_failed", err_text());
+        note_failure(l, FAILURE_OF_SECRET, err_text());
     if (e == ERR_AGAIN)
         buf_consume(&l->in, l->in.size - rest.size);
     else
@@ -340,7 +345,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *bytes)
     if (size == UV_EOF && l->draining)
         bus_link_drained(l);
     else if (size == UV_EOF && is_authenticating(l) && !bus_link_is_inbound(l))
-        note_failure(l, "bus_auth_failed", "the peer closed the connection during the handshake; it may have no cluster-secret");
+        note_failure(l, FAILURE_OF_SECRET, "the peer closed the connection during the handshake; it may have no cluster-secret");
     if (size < 0 || (size > 0 && l->tcp_only)) {
         bus_link_down(l, false);
     } else if (size > 0) {
