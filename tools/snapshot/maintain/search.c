@@ -9,6 +9,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "engine/set/slot/cause.h"
+#include "persistence/restored.h"
+#include "persistence/timeline/owners.h"
 #include "persistence/wal_reader.h"
 #include "tools/snapshot/common/moment.h"
 #include "tools/snapshot/repository/repository.h"
@@ -182,6 +184,14 @@ static bool is_repeated(const struct search *s, const struct cursor *c)
     return false;
 }
 
+/* A node that leaves its cluster flushes its own copy, and may then archive the log from before. None of that is the cluster's. */
+static bool precedes_reset(const struct search *s, const struct cursor *c)
+{
+    const struct catalog_history *root = &s->catalog->histories[owners_root_since_reset(s->catalog, c->run->history)];
+
+    return restored_is_marked_reset(root->replid) && c->frame.end <= root->fork;
+}
+
 static bool has_enough(const struct search *s)
 {
     return limit > 0 && s->found >= (uint64_t)limit;
@@ -216,7 +226,7 @@ static void frame_search(struct search *s, const struct cursor *c)
     while (!has_enough(s) && frame_walk_next(&walk, &effect)) {
         if (cause_parse(walk.text, &cause) || !entry_matches(&s->filter, &effect, walk.text))
             continue;
-        if (!checked && is_repeated(s, c))
+        if (!checked && (is_repeated(s, c) || precedes_reset(s, c)))
             return;
         checked = true;
         effect_print(s, c, &effect, walk.text, cause);
