@@ -272,13 +272,27 @@ static void find_state(struct judge *j, const struct question *q, struct sources
     }
 }
 
+/* Outside a cluster. The master of that time may have no successor that has its log, as when another region has taken over. */
+static void changes_of_master_check(struct judge *j, const struct catalog_backup *b, msec_t time_ms)
+{
+    const struct catalog *c = j->catalog;
+    const size_t history = master_at(j, b, 0, time_ms);
+
+    if (history == CATALOG_NONE)
+        return;
+    takeover_check(j, b, 0, history, time_ms);
+    for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++)
+        if (c->histories[r->history].owner == j->owner && r->run.reached_ms >= time_ms &&
+            c->histories[history].last_run->run.reached_ms < time_ms)
+            lack_add(j->lacks, LACK_ALL_SLOTS, LACK_TAKEOVER, "the archive of the master of that time ends earlier");
+}
+
 static void find_changes(struct judge *j, const struct question *q, struct sources *out)
 {
     static const struct catalog_backup none;
     const struct catalog *c = j->catalog;
     const struct catalog_backup *b = q->backup;
     const msec_t time_ms = q->until.time_ms;
-    size_t history;
 
     for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++) {
         msec_t from_ms = c->histories[r->history].owner == j->owner && time_ms <= r->run.begun_ms ? way_gap_before(c, r) : 0;
@@ -287,8 +301,8 @@ static void find_changes(struct judge *j, const struct question *q, struct sourc
             lack_add(j->lacks, LACK_ALL_SLOTS, LACK_GAP, "the archive has a gap");
     }
     if (!c->owners[j->owner].cluster) {
-        if (b != NULL && (history = master_at(j, b, 0, time_ms)) != CATALOG_NONE)
-            takeover_check(j, b, 0, history, time_ms);
+        if (b != NULL)
+            changes_of_master_check(j, b, time_ms);
     } else if (b == NULL || b->partial) {
         (void)claims_at(j->claims, &none, time_ms, j->lacks);
     } else if (verdict_knows_slots(j, b)) {

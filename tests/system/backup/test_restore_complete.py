@@ -383,6 +383,40 @@ def _() -> None:
         equal([keys(repository, f"--until={until}") for until in (moment, "latest")], ["lost", "new"])
 
 
+@test("log warns of the time of a group's master that the promoted standby never followed", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(witnesses=1, **options) as r:
+        repository.backup(r.east[0])
+        stop_standby(r)
+        must(first := r.masters()[0], "FAILOVER")
+        wait_field(first, "role", "slave")
+        r.settle(r.east)
+        write(r, "archived")
+        wait_archived(r)
+        must(master := r.masters()[0], "CONFIG", "SET", "archive-repository", "")
+        wait_restorable(master, "-1")
+        since, until = now(), now()
+        lose_active_region(r)
+        wait_archived(r)
+    refused(repository, "is archived until", f"--until={until}")
+    true("the search is incomplete" in (text := repository.run("log", f"--since={since}", f"--until={until}")), text)
+
+
+@test("log does not show the flush by which a replica has left its cluster")
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with Server(cluster=True, **options) as master, Server(cluster=True, **options) as replica:
+        tool("create", master.address, replica.address, "--shards", 1, "--copies", 2, "--force")
+        master, replica = sorted((master, replica), key=lambda node: field(node, "role"))
+        repository.backup(master)
+        must(master, "SET", "key", 1)
+        wait_caught_up(replica, master)
+        tool("remove", master.address, replica.address, "--force")
+        archived(master, replica)
+    equal([line.split(None, 4)[4] for line in repository.run("log").splitlines() if line[:1].isdigit()], ["SET key 1"])
+
+
 @test("verify reports a server that archives but has no backup")
 def _() -> None:
     repository = Repository()
