@@ -29,7 +29,7 @@ enum restorable { RESTORABLE_UNKNOWN = -1, RESTORABLE_NO, RESTORABLE_YES }; /* a
 
 struct result {
     enum restorable restorable;
-    bool is_gap;      /* it is not restorable although there is a backup */
+    bool is_gap;      /* it is not restorable although there is a backup, and this region still counts */
     bool is_replaced; /* the repository shows a promotion of the other region */
     bool settled;     /* it is restorable, and no later audit is needed to be sure */
     msec_t backup_ms; /* the newest backup that had been reported before the audit */
@@ -77,7 +77,7 @@ static void judge_own(const struct catalog *c, const char *replid, struct result
         e = ranges_check_present(c, h->owner, &r->settled);
     r->restorable = e == OK ? RESTORABLE_YES : RESTORABLE_NO;
     r->settled &= e == OK;
-    r->is_gap = e != OK && c->owners[h->owner].newest != NULL;
+    r->is_gap = e != OK && !r->is_replaced && c->owners[h->owner].newest != NULL;
     snprintf(r->problem, sizeof r->problem, "%s", e == OK ? "" : err_text());
 }
 
