@@ -374,6 +374,19 @@ static void ended_claim_explain(struct claims *c, unsigned slot)
                  best->has_left ? ", and the slot may have moved since" : "");
 }
 
+/* Without a moment, a master's data ends with its archive, or with the backup if that is later. */
+static bool has_ended_too_soon(const struct claims *c, unsigned slot)
+{
+    const struct claim *best = &c->best[slot];
+    const struct catalog_history *h = &c->catalog->histories[best->history];
+
+    if (c->time_ms != INT64_MAX)
+        return !reaches(c, best->until_ms);
+    if (best->run == NULL)
+        return h->last_run == NULL || h->superseded_ms != 0 || lived_on(c, best);
+    return is_superseded(c, best->run) || was_given_up(c, best, slot);
+}
+
 static void slot_settle(struct claims *c, unsigned slot)
 {
     const struct claim *best = &c->best[slot];
@@ -386,8 +399,7 @@ static void slot_settle(struct claims *c, unsigned slot)
         closed_slot_settle(c, slot);
     if (best->history == CATALOG_NONE)
         return;
-    if (!reaches(c, best->until_ms) &&
-        (c->time_ms != INT64_MAX || best->run == NULL || is_superseded(c, best->run) || was_given_up(c, best, slot)))
+    if (has_ended_too_soon(c, slot))
         ended_claim_explain(c, slot);
     else if (is_ahead_of_log(best, slot))
         lack_add(c->lacks, slot, LACK_NO_OWNER,
