@@ -67,8 +67,10 @@ def discard_promotion(r: Regions, repository: Repository) -> None:
     stop_standby(r)
     lose_active_region(r)
     write(r, "test")
+    down = now()
     repository.backup(r.west[0])
     wait_archived(r)
+    time.sleep(2)  # a shorter silence of the east would not show that it was down
     r.kill(r.west)
     r.exchange_roles()
     r.start(r.east)
@@ -91,6 +93,8 @@ def discard_promotion(r: Regions, repository: Repository) -> None:
     wait_restorable(r.masters()[0], "1")
     repository.backup(r.east[0])
     discarded, = (o["id"] for o in json.loads(repository.run("list", "--json"))["owners"] if o["origin"] == "discarded")
+    true("was down" in (text := repository.run("export", f"--until={down}", "latest", temporary_folder() + "/dump.rdb", status=1)), text)
+    equal(keys(repository, f"--until={down}", f"--owner={discarded}"), "old test")
     repository.run("prune", "--keep-last=1")
     equal([keys(repository), keys(repository, f"--owner={discarded}")], ["during new old", "old test"])
     repository.run("prune", "--all", f"--owner={discarded}")
@@ -415,6 +419,22 @@ def _() -> None:
         tool("remove", master.address, replica.address, "--force")
         archived(master, replica)
     equal([line.split(None, 4)[4] for line in repository.run("log").splitlines() if line[:1].isdigit()], ["SET key 1"])
+
+
+@test("--until all gives the backup for the masters of a cluster that have not archived since")
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with Cluster(3, **options) as cluster:
+        idle, busy = cluster.owner_of("b"), cluster.owner_of("c")
+        repository.backup(idle)
+        archived(*cluster.nodes)
+        must(idle, "CONFIG", "SET", "archive-repository", "")
+        wait_restorable(idle, "-1")
+        must(idle, "SET", "b", 1)
+        repository.backup(idle)
+        must(busy, "SET", "c", 1)
+        archived(busy)
+        equal(keys(repository, "--until=all"), "b c")
 
 
 @test("verify reports a server that archives but has no backup")

@@ -75,6 +75,41 @@ static enum err owner_choose(struct planning *p)
                    with_backups);
 }
 
+struct frame_search {
+    msec_t after_ms, found_ms;
+};
+
+static bool until_later_frame(void *context, const struct frame *f)
+{
+    struct frame_search *s = context;
+
+    if (f->head.time_ms > s->after_ms && f->head.time_ms < s->found_ms)
+        s->found_ms = f->head.time_ms;
+    return f->head.time_ms <= s->after_ms;
+}
+
+/* A discarded promotion was no mere test while the other region was down. A running master with a standby logs a mark every second. */
+static enum err discarded_check(const struct planning *p, const struct catalog_owner *other)
+{
+    enum { SILENCE_MS_MAX = 2000 };
+    struct frame_search s = {.after_ms = other->started_ms, .found_ms = INT64_MAX};
+    const struct catalog *c = p->c;
+
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        lsn_t from;
+
+        if (c->histories[r->history].owner != p->owner || r->run.reached_ms <= s.after_ms || r->run.begun_ms >= s.found_ms)
+            continue;
+        TRY(catalog_position_at(c, r, s.after_ms, &from));
+        TRY(catalog_frames(c, r, from, until_later_frame, &s));
+    }
+    if (s.found_ms <= p->plan->until.time_ms || s.found_ms - s.after_ms <= SILENCE_MS_MAX)
+        return OK;
+    owners_print_choices(c);
+    return err_set(ERR_INVALID, "%s was down at that time, and the promoted region %s served instead: choose one with --owner",
+                   c->owners[p->owner].id, other->id);
+}
+
 /*
  * Another server may have gone on from the same data. A restored copy is known to be a mere copy if the original was seen after its start;
  * otherwise it may have replaced the original. Of two that ran side by side after a promotion, either may be the real one,
@@ -90,6 +125,8 @@ static enum err rivals_check(const struct planning *p)
         if (i == p->owner || other->origin == CATALOG_ORIGINAL || other->from != p->owner || other->started_ms > p->plan->until.time_ms ||
             (other->origin == CATALOG_RESTORED ? own->seen_ms > other->started_ms : !other->wrote))
             continue;
+        if (other->origin == CATALOG_DISCARDED && p->o->ignored_generation == 0 && p->plan->until.time_ms != INT64_MAX)
+            TRY(discarded_check(p, other));
         if (other->origin == CATALOG_DISCARDED || (p->plan->until.position != UINT64_MAX && other->origin == CATALOG_RESTORED))
             continue;
         owners_print_choices(p->c);
