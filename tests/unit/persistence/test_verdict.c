@@ -11,6 +11,12 @@
 
 enum { EVENTS = 12, SALVAGE_PERIOD = 16 };
 
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+enum { LIVES_DIVISOR = 6 }; /* these builds are up to forty times slower */
+#else
+enum { LIVES_DIVISOR = 1 };
+#endif
+
 struct trial {
     uint64_t seed;
     struct life_options options;
@@ -172,7 +178,7 @@ static void check_lives(struct life_options options, uint64_t lives)
     const char *wanted = getenv("CAIRN_LIVES");
     struct trial t = {.seed = suite_seed(1), .options = options};
 
-    for (lives = wanted != NULL ? strtoull(wanted, NULL, 10) : lives; lives > 0; lives--, t.seed++) {
+    for (lives = wanted != NULL ? strtoull(wanted, NULL, 10) : lives / LIVES_DIVISOR; lives > 0; lives--, t.seed++) {
         t.life = life_new(t.seed, options);
         for (int event = 1; event <= EVENTS; event++) {
             life_go_on(t.life);
