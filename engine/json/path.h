@@ -57,6 +57,9 @@ static inline const struct json_match *json_matches_at(const struct buf *matches
 /* Puts the matches into the order of the document, and removes repetitions. */
 void json_matches_sort(struct buf *matches);
 
+/* For each match, how often its value has been selected before. NULL: no value is selected twice. The caller frees the array. */
+uint32_t *json_matches_repetitions(const struct buf *matches);
+
 enum json_path_end { JSON_PATH_ENDS_IN_NAME, JSON_PATH_ENDS_IN_INDEX, JSON_PATH_NOT_DEFINITE };
 
 /*

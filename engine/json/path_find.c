@@ -288,3 +288,28 @@ void json_matches_sort(struct buf *matches)
             all[kept++] = all[i];
     matches->size = kept * sizeof *all;
 }
+
+uint32_t *json_matches_repetitions(const struct buf *matches)
+{
+    const size_t count = json_matches_count(matches);
+    uint32_t *repetitions = NULL, *seen;
+    struct buf distinct = {0};
+
+    if (count < 2)
+        return NULL;
+    buf_append_slice(&distinct, buf_slice(matches));
+    json_matches_sort(&distinct);
+    if (distinct.size < matches->size) {
+        repetitions = xcalloc(count, sizeof *repetitions);
+        seen = xcalloc(json_matches_count(&distinct), sizeof *seen);
+        for (size_t i = 0; i < count; i++) {
+            const struct json_match *found =
+                bsearch(json_matches_at(matches, i), distinct.data, json_matches_count(&distinct), sizeof *found, by_value);
+
+            repetitions[i] = seen[found - json_matches_at(&distinct, 0)]++;
+        }
+        free(seen);
+    }
+    buf_free(&distinct);
+    return repetitions;
+}

@@ -9,6 +9,7 @@
 #include "server/run/command.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 struct update {
     const char *event;
@@ -21,6 +22,7 @@ struct update {
     unsigned depth; /* of the deepest value */
     int64_t from, to;
     enum json_format format;
+    uint32_t repetitions; /* how often values have already been inserted into the present match */
 };
 
 /* The key must exist. Most commands here need only the head of each match. */
@@ -36,11 +38,10 @@ static bool suits(const struct update *u, const uint8_t *v)
     return json_kind(v) == u->kind || (u->kind == JSON_TRUE && *v == JSON_FALSE);
 }
 
-static enum err update_all(struct json_call *j, const struct update *u, struct slice path)
+static enum err change_matches(struct json_call *j, struct update *u, const uint32_t *repetitions)
 {
     size_t answered = SIZE_MAX, mark = reply_mark(j->c);
 
-    TRY(json_call_find(j, path));
     for (size_t i = 0; i < json_call_count(j) && j->path.legacy; i++)
         if (suits(u, json_call_value(j, i)))
             answered = i;
@@ -52,6 +53,7 @@ static enum err update_all(struct json_call *j, const struct update *u, struct s
         if (j->edits.bytes.size > 2 * (size_t)JSON_BYTES_MAX)
             return err_set(ERR_INVALID, "ERR " JSON_TOO_LARGE);
         if (suits(u, json_call_value(j, i))) {
+            u->repetitions = repetitions != NULL ? repetitions[i] : 0;
             TRY(json_call_check_depth(json_matches_at(&j->matches, i)->depth + (u->kind == JSON_ARRAY), u->depth));
             TRY(u->change(j, u, json_call_value(j, i), !j->path.legacy || i == answered));
         } else if (!j->path.legacy) {
@@ -59,6 +61,19 @@ static enum err update_all(struct json_call *j, const struct update *u, struct s
         }
         TRY(json_reply_check(j->c, mark));
     }
+    return OK;
+}
+
+static enum err update_all(struct json_call *j, struct update *u, struct slice path)
+{
+    uint32_t *repetitions;
+    enum err e;
+
+    TRY(json_call_find(j, path));
+    repetitions = u->value_count > 0 ? json_matches_repetitions(&j->matches) : NULL;
+    e = change_matches(j, u, repetitions);
+    free(repetitions);
+    TRY(e);
     TRY(json_document_prepare(&j->document, &j->edits));
     return json_call_apply(j, u->event);
 }
@@ -86,7 +101,7 @@ static enum err insert_at(struct json_call *j, const struct update *u, const uin
     const uint8_t *at = json_element(v, (size_t)index);
 
     json_edit_splice(&j->edits, json_call_document(j), v, at, at, u->values, (int64_t)u->value_count);
-    return replies ? reply_int(j->c, (int64_t)(json_count(v) + u->value_count)) : OK;
+    return replies ? reply_int(j->c, (int64_t)(json_count(v) + (u->repetitions + 1) * u->value_count)) : OK;
 }
 
 static enum err append_one(struct json_call *j, const struct update *u, const uint8_t *v, bool replies)

@@ -171,6 +171,15 @@ def expect_through_crash(server: Server, array: bytes) -> None:
     equal(must(server, "JSON.GET", "k", "a"), array, "after a crash")
 
 
+@test("an array that a path selects several times grows each time, and each reply has its new length")
+def _() -> None:
+    with Server() as server:
+        must(server, "JSON.SET", "doc", "$", "[[1],[]]")
+        equal(must(server, "JSON.ARRAPPEND", "doc", "$[0,1,0]", 8, 9), [3, 2, 5])
+        equal(must(server, "JSON.ARRINSERT", "doc", "$[1,1]", 0, 7), [3, 4])
+        equal(must(server, "JSON.ARRLEN", "doc", "$[*]"), [5, 4])
+
+
 @test("a recursive JSON.CLEAR of a Redis master or an append-only file empties arrays, also on the replica of a replica")
 def _() -> None:
     with redis_with_json(80800) as master, Server() as replica, Server() as last:
