@@ -101,10 +101,18 @@ static uint64_t term_to_serve(const struct repl_sync *s)
     return s->view.leading ? s->view.term : 0;
 }
 
+static void close_link(struct replica *list, uint64_t link)
+{
+    for (struct replica *p = list; p != NULL && link != 0; p = p->next)
+        if (!p->gone && client_id(p->client) == link)
+            client_close(p->client);
+}
+
 /* list.lock is held around the decision, so that a view which ends the term finds the connection in that term and closes it. */
 static bool admit(struct repl *r, struct replica *p, const struct sync_member *member, struct buf *answer)
 {
     struct repl_sync *s = r->sync;
+    uint64_t replaced = 0;
     bool admitted;
 
     pthread_mutex_lock(&r->list.lock);
@@ -112,8 +120,10 @@ static bool admit(struct repl *r, struct replica *p, const struct sync_member *m
     p->sync = (struct sync_feed){.term = s->view.state != SYNC_OFF ? term_to_serve(s) : 0, .told_version = s->record_version};
     p->sync.era = commit_gate_era(s->gate);
     admitted = s->view.state == SYNC_OFF || p->sync.term != 0;
-    if (p->sync.term != 0 && !s->is_replica && (!p->standby || sync_record_has(&s->view.record, member)))
+    if (p->sync.term != 0 && !s->is_replica && (!p->standby || sync_record_has(&s->view.record, member))) {
+        replaced = sync_peers_link(&s->peers, member);
         p->sync.copy_least = sync_peers_connect(&s->peers, member, client_id(p->client), commit_gate_now_us());
+    }
     buf_append_str(answer, p->sync.term != 0 ? "SYNC" : "ASYNC");
     if (s->view.record.term != 0) {
         buf_append_byte(answer, ' ');
@@ -121,6 +131,14 @@ static bool admit(struct repl *r, struct replica *p, const struct sync_member *m
     }
     buf_append_byte(answer, 0);
     pthread_mutex_unlock(&s->lock);
+    /*
+     * The former link no longer counts, but it may lead to a process that is alive, such as the paused original of a clone. That process
+     * must announce itself again. Outside a cluster nothing stops either of two such processes, so they would take turns for ever.
+     */
+    if (s->pair == NULL) {
+        close_link(r->list.replicas, replaced);
+        close_link(r->list.strays, replaced);
+    }
     pthread_mutex_unlock(&r->list.lock);
     return admitted;
 }

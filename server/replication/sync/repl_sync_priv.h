@@ -31,6 +31,7 @@ struct sync_offer {
 struct sync_link {
     uint64_t term; /* 0: the link is asynchronous */
     char master[SYNC_ID_SIZE + 1];
+    struct sync_member announced;
     lsn_t commit;
     int64_t beat, beat_read_us; /* the newest beat, and when it was read; changed under `lock` */
     int64_t answered_beat;

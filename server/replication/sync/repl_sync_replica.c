@@ -6,6 +6,7 @@
  *     granted, and the keeper's next report has the end of the last one.
  * (3) Only what is on stable storage counts for the master, so the log is synced whenever the input has been used up. What arrives
  *     during one sync is covered by the next.
+ * (4) The master knows a link by the ids that were announced on it, so the link ends when this node takes other ids.
  */
 #include <stdio.h>
 #include <string.h>
@@ -87,6 +88,16 @@ static struct sync_view view_of(struct repl_sync *s)
     return view;
 }
 
+static enum err check_announced(struct repl_sync *s, const struct sync_member *announced)
+{
+    bool is_same;
+
+    pthread_mutex_lock(&s->lock);
+    is_same = sync_member_equal(announced, &s->view.self);
+    pthread_mutex_unlock(&s->lock);
+    return is_same ? OK : err_set(ERR_AGAIN, "this node has taken a new copy id and announces itself again");
+}
+
 static enum err send_announcement(struct repl_wire *w, const struct sync_view *view, struct slice *line)
 {
     char copy[NUM_TEXT_MAX], promise[NUM_TEXT_MAX];
@@ -116,7 +127,7 @@ static enum err await_identity(struct repl *r)
 enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history *master)
 {
     struct repl_sync *s = w->repl->sync;
-    struct sync_view before, after;
+    struct sync_view before;
     struct sync_record record;
     struct slice line;
     bool synchronous;
@@ -134,15 +145,13 @@ enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history 
         return err_set(ERR_PROTOCOL, "REPLCONF SYNC: the master answered '%.*s'", (int)(line.size < SHOWN_MAX ? line.size : SHOWN_MAX),
                        (const char *)line.data);
     TRY(offer(w, &record));
-    after = view_of(s);
-    if (!sync_member_equal(&before.self, &after.self))
-        return err_set(ERR_AGAIN, "this node has taken a new copy id and announces itself again");
+    TRY(check_announced(s, &before.self));
     if (!synchronous)
         return OK;
     commit_gate_end_term(s->gate); /* PSYNC may cut or replace the log */
-    s->link = (struct sync_link){.term = record.term};
+    s->link = (struct sync_link){.term = record.term, .announced = before.self};
     memcpy(s->link.master, record.members[0].node, sizeof s->link.master);
-    return after.standby ? repl_users_ask(w) : OK;
+    return view_of(s).standby ? repl_users_ask(w) : OK;
 }
 
 /* ---- The stream ---- */
@@ -195,13 +204,14 @@ enum err repl_sync_message(struct repl_wire *w, const struct slice *argv, size_t
 
 enum err repl_sync_settle(struct repl_wire *w, bool *news)
 {
-    const struct repl_sync *s = w->repl->sync;
+    struct repl_sync *s = w->repl->sync;
     struct wal *wal = w->repl->wal;
 
     if (s->link.term == 0) {
         *news = false;
         return atomic_load(&w->repl->synchronous) ? err_set(ERR_AGAIN, "the shard has become synchronous") : OK;
     }
+    TRY(check_announced(s, &s->link.announced));
     if (s->link.commit <= wal_tail(wal)) /* else the master has committed without this replica, which is still catching up */
         TRY(wal_sync_to(wal, wal_tail(wal)));
     *news = s->link.beat != s->link.answered_beat || wal_durable(wal) != s->link.answered_position;

@@ -99,6 +99,13 @@ void sync_peers_set_waits(struct sync_peers *all, const struct sync_member *wait
     }
 }
 
+uint64_t sync_peers_link(struct sync_peers *all, const struct sync_member *member)
+{
+    const struct sync_peer *p = by_member(all, member);
+
+    return p != NULL ? p->link : 0;
+}
+
 lsn_t sync_peers_connect(struct sync_peers *all, const struct sync_member *member, uint64_t link, int64_t now_us)
 {
     struct sync_peer *p = by_member(all, member);

@@ -66,6 +66,9 @@ void sync_peers_begin_term(struct sync_peers *all, lsn_t log_end);
 /* The view has changed: these are the replicas that the master must wait for. */
 void sync_peers_set_waits(struct sync_peers *all, const struct sync_member *waits, size_t count, int64_t now_us);
 
+/* The connection on which this replica's acknowledgements count; 0: none. */
+uint64_t sync_peers_link(struct sync_peers *all, const struct sync_member *member);
+
 /*
  * A replica has announced itself on a new connection. Returns the least position that a full sync may give it: an older snapshot
  * would take writes away from a member that has acknowledged them.

@@ -131,6 +131,33 @@ static void play_clone(struct scene *scene, unsigned original)
     network_heal(network);
 }
 
+/* The clone takes the place of the paused replica, whose link stays open. If it reaches only the master, it is never confirmed. */
+static void play_paused_original(struct scene *scene, unsigned original)
+{
+    const unsigned clone = scene->layout.nodes;
+    const msec_t pause_ms = scene->node_timeout_ms + (msec_t)scene_below(scene, 2 * (uint64_t)VERDICT_MS);
+    const int master = scene->servers[original].p.master;
+    const bool reaches_only_master = scene_one_in(scene, 2);
+    struct network *network = world_network(scene->world);
+    struct snapshot snapshot;
+
+    if (master == NOBODY)
+        return;
+    take_snapshot(scene, original, &snapshot);
+    world_freeze(scene->world, original, pause_ms + CLUSTER_TICK_MS);
+    scene->servers[original].has_snapshot = true; /* its directory is now the older one */
+    install(scene, clone, &snapshot);
+    for (unsigned i = 0; i < clone && reaches_only_master; i++)
+        network->cut[clone * network->nodes + i] = network->cut[i * network->nodes + clone] = (int)i != master;
+    scene->layout.nodes++;
+    world_restart(scene->world, clone);
+    history_run_for(scene, pause_ms);
+    stop(scene, clone);
+    ledger_persisted(scene, clone, slice_of("", 0));
+    scene->layout.nodes--;
+    network_heal(network);
+}
+
 static void start_all(struct scene *scene, msec_t pause_ms)
 {
     const unsigned first = (unsigned)scene_below(scene, scene->layout.nodes);
@@ -192,7 +219,7 @@ void clones_play(struct scene *scene)
         void (*play)(struct scene *scene, unsigned node);
     } episodes[] = {
         {"a clone", play_clone},       {"a clone", play_clone}, {"a rollback", play_rollback},
-        {"a rollback", play_rollback}, {"a move", play_move},
+        {"a rollback", play_rollback}, {"a move", play_move},  {"a clone of a paused replica", play_paused_original},
     };
 
     world_calm(scene->world);

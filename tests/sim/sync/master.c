@@ -75,6 +75,15 @@ static bool takes_unannounced(const struct server *s, unsigned replica)
     return s->p.view.state != SYNC_ON;
 }
 
+static void close_replaced_link(struct server *s, const struct sync_member *member)
+{
+    const uint64_t link = sync_peers_link(&s->p.peers, member);
+
+    for (unsigned i = 0; i < SCENE_NODES_MAX && link != 0 && !scene_has_bug(s->scene, SERVER_BUG_OLD_LINK_KEPT); i++)
+        if (s->p.followers[i].link == link)
+            close_link(s, i);
+}
+
 static void on_announce(struct server *s, unsigned replica, const struct packet *packet)
 {
     struct follower *f = &s->p.followers[replica];
@@ -94,8 +103,10 @@ static void on_announce(struct server *s, unsigned replica, const struct packet 
     f->link = packet->link;
     f->standby = packet->announce.standby;
     f->synchronous = event.member.copy != 0 && s->p.view.leading;
-    if (f->synchronous && !f->standby)
+    if (f->synchronous && !f->standby) {
+        close_replaced_link(s, &event.member);
         f->copy_least = sync_peers_connect(&s->p.peers, &event.member, f->link, clock_us(s));
+    }
     send_record(s, replica, event.member.copy != 0);
 }
 

@@ -19,6 +19,10 @@ enum server_bug {
     SERVER_BUG_JOIN_BEHIND,
     SERVER_BUG_JOIN_AT_COMMIT,
 
+    /* Only with --clones. */
+    SERVER_BUG_COPY_UNANNOUNCED, /* a replica keeps its link when it takes a new copy id */
+    SERVER_BUG_OLD_LINK_KEPT,    /* a master keeps a link whose member has announced itself on another */
+
     /* Only with --moving. */
     SERVER_BUG_FINISH_EARLY,
     SERVER_BUG_LEAVING_READS,

@@ -58,6 +58,8 @@ static bool must_announce_again(const struct server *s)
 {
     const struct uplink *u = &s->p.uplink;
 
+    if (u->state == UPLINK_STREAMING && u->announced.copy != 0 && scene_has_bug(s->scene, SERVER_BUG_COPY_UNANNOUNCED))
+        return false;
     return u->announced.copy == 0 ? s->p.view.state != SYNC_OFF : u->announced.copy != s->p.view.self.copy;
 }
 

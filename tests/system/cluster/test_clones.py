@@ -101,6 +101,36 @@ def unlisted_clone() -> None:
         true(int(field(master, "sync_term")) < int(field(clone, "sync_term")), "the clone's term does not count in the group")
 
 
+@test("a replica whose clone has run while it was paused becomes a member again")
+def paused_original() -> None:
+    with shard(3, True) as (master, replica, other):
+        for node in (master, replica, other):
+            must(node, "CONFIG", "SET", "cluster-node-timeout", 1000)
+        snapshot = snapshot_of(replica)
+        replica.pause()
+        with Server(cluster=True, folder=snapshot, sync_replication="yes") as clone:
+            wait_field(clone, "master_link_status", "up")
+            wait_in_sync(master, clone, other)
+            name, version = field(clone, "node_id"), re.findall(r"confVersion (\d+)", Path(replica.folder, "nodes.conf").read_text())[0]
+            saved = Path(master.folder, "nodes.conf")
+            wait_until(lambda: any(int(v) > int(version) + 1 for v in re.findall(rf"seen-{name}\S* (\d+)", saved.read_text())), 60,
+                       "the master knows the clone's later state")
+            clone.kill()
+        replica.resume()
+        wait_until(lambda: "node_rolled_back" in replica.log_tail(1000), 60, "the original learns of the clone's later state")
+        wait_in_sync(master, replica, other)
+
+
+@test("a replica becomes a member again after another process has announced itself with its ids")
+def link_taken_over() -> None:
+    with shard(2, True) as (master, replica):
+        name = field(replica, "node_id")
+        copy = re.findall(rf"{name}\D(\d+)", ask(master, "REPLCONF", "SYNC", "0" * 40, 1, 0))[0]     # the answer is the record
+        true(ask(master, "REPLCONF", "SYNC", name, copy, 0).startswith("SYNC"), "the master accepts the clone, which then hangs up")
+        must(master, "SET", "key", "value")
+        wait_in_sync(master, replica)
+
+
 @test("create refuses machines that were cloned from one empty node")
 def cloned_before_joining() -> None:
     with Server(cluster=True) as first:
