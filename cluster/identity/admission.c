@@ -175,7 +175,7 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
     else if (!l->identity.is_capable) /* it may have been downgraded */
         sender->identity = (struct identity_contact){.answered_at = sender->identity.answered_at, .has_sent_records = true};
     if (is_about_me(c, note))
-        self_check_compare(c, sender, &note->remembered);
+        self_check_compare(c, sender, note);
     if (h->type == CODEC_PING && has_flag(note, IDENTITY_WANTS_RECORDS))
         witness_recovery_send(c, l, sender);
     return h->type == CODEC_PONG && l == sender->out && read_answer(c, l, h, note);
@@ -215,6 +215,7 @@ static void address_note(const struct cluster *c, const struct node *to, struct 
     if (to == c->myself->master) {
         note->history = could_take_over(c) ? s->log.history : 0;
         note->log_end = s->log_end;
+        note->commit = s->commit;
     }
 }
 

@@ -13,6 +13,7 @@ enum {
     IDENTITY_BUG_RIVAL_ADMITTED = 1 << 0,    /* peers listen to any process that has a node's ID */
     IDENTITY_BUG_WATERMARK_IGNORED = 1 << 1, /* a node does not compare its directory with what its peers remember */
     IDENTITY_BUG_REPLICA_IGNORED = 1 << 2,   /* a master resumes although a replica has more of its log */
+    IDENTITY_BUG_GAP_IGNORED = 1 << 3,       /* a synchronous master does so after the handover has failed */
 };
 
 enum identity_status {

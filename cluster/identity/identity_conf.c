@@ -1,7 +1,7 @@
 /*
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
- *     confVersion N [isCopy 1] [recovering 1] [seen-ID-GENERATION-POSITION VERSION]...
+ *     confVersion N [isCopy 1] [recovering 1] [gapHistory N gapStart N] [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 
@@ -27,6 +27,9 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
         buf_append_str(out, " isCopy 1");
     if (c->identity->is_recovering)
         buf_append_str(out, " recovering 1");
+    if (c->identity->gap.history != 0)
+        buf_append_format(out, " gapHistory %llu gapStart %llu", (unsigned long long)c->identity->gap.history,
+                          (unsigned long long)c->identity->gap.start);
     identity_print_watermarks(c, out);
 }
 
@@ -87,6 +90,10 @@ bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
         c->identity->is_copy = value != 0 && !cluster_is_group(c);
     else if (slice_equal(name, SLICE_LITERAL("recovering")))
         c->identity->is_recovering = value != 0;
+    else if (slice_equal(name, SLICE_LITERAL("gapHistory")))
+        c->identity->gap.history = value;
+    else if (slice_equal(name, SLICE_LITERAL("gapStart")))
+        c->identity->gap.start = value;
     else
         return load_watermark(c, name, value);
     return true;

@@ -16,6 +16,12 @@ struct address_probe {
     bool found_myself; /* this process has answered there */
 };
 
+/* A member of the in-sync set has synced this history beyond the end of this master's log (rule 8). */
+struct log_gap {
+    uint64_t history; /* without its highest bit, so that it fits into nodes.conf; 0: there is no gap */
+    uint64_t start;
+};
+
 struct identity_state {
     unsigned bugs;
     struct rng rng;
@@ -24,11 +30,13 @@ struct identity_state {
     /* In nodes.conf, with c->conf_version. */
     bool is_copy;
     bool is_recovering; /* it has forgotten promises, and some peer has not sent its records yet */
+    struct log_gap gap;
 
     uint64_t recovery_run; /* the run in which the last recovery began */
 
     struct cluster_log log; /* as last reported */
     uint64_t log_end, announced_position;
+    struct sync_commit commit;
 
     /* The check. It ends first, and c->is_confirmed follows when enough peers have answered. */
     bool is_checking;
@@ -38,6 +46,7 @@ struct identity_state {
     uint64_t version_heard;                    /* the greatest that a peer remembers of this node */
     msec_t began, quorum_at, handover_at;      /* the last two are 0 until then */
     bool has_successor;                        /* a replica has more of this master's log */
+    bool has_logged_gap;
     struct address_probe probe;
 
     enum identity_status reported;

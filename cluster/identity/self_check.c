@@ -167,6 +167,7 @@ void self_check_overrule(struct cluster *c)
         return;
     end_probe(c);
     s->is_copy = s->is_checking = s->has_successor = false;
+    s->gap = (struct log_gap){0};
     confirm(c);
     tell_driver(c);
 }
@@ -212,14 +213,29 @@ void self_check_readmit(struct cluster *c)
 
 /* ---- An old copy of this node (rule 7) ---- */
 
-void self_check_compare(struct cluster *c, const struct node *peer, const struct watermark *remembered)
+static bool may_lack_log(const struct cluster *c)
+{
+    return c->identity->is_checking && node_is_voter(c->myself) && !c->failover->stepdown.lost &&
+           !identity_has_bug(c, IDENTITY_BUG_REPLICA_IGNORED);
+}
+
+/* A master syncs what it commits, so no power cut explains a log that ends before that. */
+static bool lacks_own_commit(const struct cluster *c, const struct sync_commit *commit)
+{
+    return may_lack_log(c) && sync_is_on(c) && sync_is_last_master(c) && sync_is_member(c) &&
+           commit->term_id == c->sync->own->record.origin + c->sync->own->record.term && commit->position > c->identity->found.log_position;
+}
+
+void self_check_compare(struct cluster *c, const struct node *peer, const struct identity_note *note)
 {
     struct identity_state *s = c->identity;
+    const struct watermark *remembered = &note->remembered;
     const struct watermark own = own_watermark(c);
 
     if (remembered->version > s->version_heard)
         s->version_heard = remembered->version;
-    if (!watermark_is_behind(&own, remembered) || identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
+    if (!(watermark_is_behind(&own, remembered) || lacks_own_commit(c, &note->commit)) ||
+        identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
         return;
     if (c->is_confirmed)
         begin_check(c);
@@ -273,9 +289,7 @@ static struct node *best_successor(const struct cluster *c, msec_t extra_ms)
     const struct identity_state *s = c->identity;
     struct node *best = NULL;
 
-    if (!s->is_checking || !node_is_voter(c->myself) || c->failover->stepdown.lost || identity_has_bug(c, IDENTITY_BUG_REPLICA_IGNORED))
-        return NULL;
-    if (s->handover_at != 0 && c->now - s->handover_at > HANDOVER_ASK_MS + extra_ms)
+    if (!may_lack_log(c) || (s->handover_at != 0 && c->now - s->handover_at > HANDOVER_ASK_MS + extra_ms))
         return NULL;
     for (size_t i = 1; i < c->node_count; i++)
         if (is_ahead(c, c->nodes[i]) && (best == NULL || c->nodes[i]->identity.note.log_end > best->identity.note.log_end))
@@ -283,9 +297,85 @@ static struct node *best_successor(const struct cluster *c, msec_t extra_ms)
     return best;
 }
 
+static bool has_admitted(const struct cluster *c, const struct node *n)
+{
+    return n != NULL && (n == c->myself || (n->identity.answered_at != 0 && n->identity.verdict == IDENTITY_ADMITTED));
+}
+
+/* What a member has not synced was never committed. The watermark of an unconfirmed one stands still, and so does not tell. */
+static bool has_synced_gap(const struct node *n, const struct log_gap *gap)
+{
+    const struct identity_note *note = &n->identity.note;
+
+    return (note->history & EPOCH_MAX) == gap->history &&
+           ((note->flags & IDENTITY_CONFIRMED) != 0 ? note->own.log_position : note->log_end) > gap->start;
+}
+
+/* A member that has the missing writes, or has not answered since the start; NULL if there is none. */
+static const struct node *holder_of_gap(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (sync_is_electable(c, n) && !node_is(n, NODE_NOADDR) && (!has_admitted(c, n) || has_synced_gap(n, &c->identity->gap)))
+            return n;
+    }
+    return NULL;
+}
+
+/* The gap is saved, because the member may be down after this node's next start, and expiries may have made the log longer by then. */
+static void review_gap(struct cluster *c)
+{
+    struct identity_state *s = c->identity;
+    const bool applies = may_lack_log(c) && sync_is_on(c) && sync_is_member(c) && !identity_has_bug(c, IDENTITY_BUG_GAP_IGNORED);
+    const struct node *holder;
+
+    for (size_t i = 1; i < c->node_count && applies && s->gap.history == 0; i++) {
+        const struct log_gap gap = {c->nodes[i]->identity.note.history & EPOCH_MAX, s->found.log_position};
+
+        if (is_ahead(c, c->nodes[i]) && has_synced_gap(c->nodes[i], &gap)) {
+            s->gap = gap;
+            cluster_changed_durable(c);
+        }
+    }
+    if (s->gap.history == 0)
+        return;
+    holder = applies ? holder_of_gap(c) : NULL;
+    if (holder == NULL) {
+        s->gap = (struct log_gap){0};
+        cluster_changed_durable(c);
+    } else if (!s->has_logged_gap && c->now - s->began > HANDOVER_ASK_MS) {
+        s->has_logged_gap = true;
+        action_log(c, LOG_WARNING,
+                   "node_awaits_replica: this master's log ends at offset %llu, and node %s may have acknowledged writes beyond that. The "
+                   "shard waits until a replica has taken over. If that node is gone for good, send SYNCSET RESET to give those writes up",
+                   (unsigned long long)s->gap.start, holder->id);
+    }
+}
+
+/* Any member has every committed write, so another one may succeed where the first has failed. */
+static struct node *member_in_turn(const struct cluster *c)
+{
+    const struct sync_record *record = &c->sync->own->record;
+    const uint64_t turn = (uint64_t)(c->now - c->identity->handover_at) / HANDOVER_ASK_MS;
+
+    for (unsigned i = 0; i < record->member_count; i++) {
+        struct node *n = node_find(c, record->members[(turn + i) % record->member_count].node);
+
+        if (n != NULL && node_is_active_replica(n, c->myself) && n->identity.note.history != 0 && !node_is(n, NODE_PFAIL | NODE_FAIL))
+            return n;
+    }
+    return NULL;
+}
+
 struct node *self_check_successor(const struct cluster *c)
 {
-    return c->identity->handover_at != 0 && !term_is_yielding(c) ? best_successor(c, 0) : NULL;
+    struct node *best;
+
+    if (c->identity->handover_at == 0 || term_is_yielding(c))
+        return NULL;
+    best = best_successor(c, 0);
+    return best == NULL && c->identity->gap.history != 0 && sync_is_on(c) ? member_in_turn(c) : best;
 }
 
 /* ---- The answers of the peers ---- */
@@ -296,11 +386,6 @@ struct tally {
     unsigned replicas, absent_members;     /* of this master: those that have admitted it, and those that may yet return */
     unsigned voters;                       /* that have admitted this node, itself included */
 };
-
-static bool has_admitted(const struct cluster *c, const struct node *n)
-{
-    return n != NULL && (n == c->myself || (n->identity.answered_at != 0 && n->identity.verdict == IDENTITY_ADMITTED));
-}
 
 /* A master and its replicas know most about each other. An old nodes.conf may show a replica in another role. */
 static bool is_partner(const struct cluster *c, const struct node *n)
@@ -335,7 +420,7 @@ static struct tally tally_of(const struct cluster *c)
             t.duplicate += n->identity.verdict == IDENTITY_DUPLICATE;
         } else if ((identity_is_tracked(n) || is_partner(c, n)) && !has_failed(c, n)) {
             t.silent++;
-            t.silent_in_shard += is_partner(c, n);
+            t.silent_in_shard += is_partner(c, n) || node_is_active_replica(n, c->myself); /* a non-member knows of commits too */
         }
     }
     return t;
@@ -378,9 +463,10 @@ static void review(struct cluster *c)
 {
     struct identity_state *s = c->identity;
     const struct tally t = tally_of(c);
-    const bool has_successor = best_successor(c, HANDOVER_END_MS) != NULL;
-    bool has_waited;
+    bool has_successor, has_waited;
 
+    review_gap(c);
+    has_successor = s->gap.history != 0 || best_successor(c, HANDOVER_END_MS) != NULL;
     if (s->quorum_at == 0 && s->probe.link == CLUSTER_LINK_NONE && has_quorum(c, &t))
         s->quorum_at = c->now;
     has_waited = s->quorum_at != 0 && c->now - s->quorum_at >= SILENCE_MS;
@@ -484,6 +570,7 @@ bool self_check_takes_event(struct cluster *c, const struct cluster_event *event
     if (event->type == CLUSTER_EVENT_REPLICATION) {
         s->log = event->replication->log;
         s->log_end = event->replication->offset;
+        s->commit = event->replication->commit;
     }
     if (event->link == CLUSTER_LINK_NONE || event->link != s->probe.link)
         return s->is_copy && copy_takes_event(c, event);

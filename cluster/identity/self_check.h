@@ -18,8 +18,8 @@ void self_check_run(struct cluster *c, enum cluster_event_type type);
 /* The part of a note that describes this process. */
 struct identity_note self_check_note(const struct cluster *c);
 
-/* A peer remembers this watermark of this node. */
-void self_check_compare(struct cluster *c, const struct node *peer, const struct watermark *remembered);
+/* The note says what a peer remembers of this node. */
+void self_check_compare(struct cluster *c, const struct node *peer, const struct identity_note *note);
 
 /* The peer has answered a PING. This may close any link. */
 void self_check_on_answer(struct cluster *c, struct node *peer, enum identity_verdict verdict);
@@ -30,7 +30,7 @@ bool self_check_is_misplaced(const struct cluster *c);
 /* False while a peer that cannot tell processes apart must not hear of this one. */
 bool self_check_may_dial(const struct cluster *c, const struct node *n);
 
-/* The replica that this master should ask to take over now, because it has more of the log; or NULL. */
+/* The replica that this master should ask to take over now, because its own log is too short; or NULL. */
 struct node *self_check_successor(const struct cluster *c);
 
 /* Whether a master may give up lost data without an operator, if no replica has more. */

@@ -7,7 +7,7 @@
  *      10    2 verdict                                     64    8 end of the log
  *      12    4 addressee                                   72    8 rival
  *      16   20 own watermark: version (8), generation      80    8 echo of the rival
- *              of the log (4), and position (8)
+ *              of the log (4), and position (8)          88   16 the commit: term id and position
  *
  * The fields from offset 56 on are usually zero. Trailing ones that are zero are left out.
  */
@@ -16,7 +16,7 @@
 #include "base/hash.h"
 #include "cluster/model/codec.h"
 
-enum { SIZE_MIN = 56, SIZE_FULL = 88, WORD = 8 };
+enum { SIZE_MIN = 56, SIZE_FULL = 104, WORD = 8 };
 
 static int compare_numbers(uint64_t a, uint64_t b)
 {
@@ -90,6 +90,8 @@ void identity_note_write(const struct identity_note *note, struct buf *message)
     put(&at, note->log_end, 8);
     put(&at, note->rival, 8);
     put(&at, note->rival_echo, 8);
+    put(&at, note->commit.term_id, 8);
+    put(&at, note->commit.position, 8);
     while (at > body + SIZE_MIN && memcmp(at - WORD, zeros, WORD) == 0)
         at -= WORD;
     codec_write_extension_bytes(message, CODEC_EXT_IDENTITY, slice_of(body, (size_t)(at - body)));
@@ -116,6 +118,8 @@ struct identity_note identity_note_read(struct slice body)
     note.log_end = take(&at, 8);
     note.rival = take(&at, 8);
     note.rival_echo = take(&at, 8);
+    note.commit.term_id = take(&at, 8);
+    note.commit.position = take(&at, 8);
     if (note.run == 0 || note.own.version > WATERMARK_VERSION_MAX || note.remembered.version > WATERMARK_VERSION_MAX)
         return (struct identity_note){0};
     return note;

@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/types.h"
+#include "cluster/model/syncset.h"
 
 /* A greater version is damage: there must be room to go on counting. */
 #define WATERMARK_VERSION_MAX (UINT64_MAX / 4)
@@ -52,6 +53,7 @@ struct identity_note {
     uint64_t rival;            /* the run of another process that claims the receiver's node ID */
     uint64_t rival_echo;       /* `rival` of the receiver's last note */
     uint64_t history, log_end; /* from a replica to its master; the history is 0 unless it could take over */
+    struct sync_commit commit; /* likewise: the last that a master has announced to the replica */
 };
 
 /* What identity/ knows about one node. */

@@ -9,6 +9,7 @@
 #include "base/types.h"
 #include "cluster/model/group_config.h"
 #include "cluster/model/health.h"
+#include "cluster/model/syncset.h"
 
 enum {
     CLUSTER_ID_SIZE = 40,     /* a node id: lower-case hex, on the wire without terminator */
@@ -254,6 +255,8 @@ struct cluster_replication {
     uint64_t promise;     /* of the last view that the driver has obeyed: it grants no more leases in a term below this */
     msec_t lease_ms;      /* the time until every lease that this process has granted is over; 0: they are */
     const char *lease_to; /* the id of the node that holds them; NULL if there are none, or if several nodes do */
+
+    struct sync_commit commit; /* the last that a master has announced to this process; it outlasts the link */
 };
 
 struct cluster_event {

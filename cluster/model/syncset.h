@@ -60,6 +60,12 @@ bool sync_member_equal(const struct sync_member *a, const struct sync_member *b)
 /* The first record of a set: term 1, marked SYNC_STARTING, with `master` as its only member and witness. */
 void sync_record_init(struct sync_record *r, const char *shard, uint64_t origin, const struct sync_member *master);
 
+/* The master of a term has committed its log up to a position, and so has synced it too. All zero: nothing is known. */
+struct sync_commit {
+    uint64_t term_id; /* the record's origin plus the term, because the terms of every set begin at 1 */
+    uint64_t position;
+};
+
 /* Whether both are records of one set: the same shard and origin. Only then can they be compared. */
 bool sync_record_same_set(const struct sync_record *a, const struct sync_record *b);
 

@@ -46,7 +46,7 @@ SICK_PLANTS = "no_proof no_hold_down no_fence needs_disk one_observer sick_drops
 SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
 GROUP_PLANTS = "majority_founds first_founds empty_members wiped_stays listed_only".split()
 REGION_PLANTS = "old_generation_counts standby_stands surplus_kept oldest_copy no_wait early_gain late_release no_refetch".split()
-CLONE_PLANTS = "rival_admitted watermark_ignored replica_ignored copy_unannounced old_link_kept".split()
+CLONE_PLANTS = "rival_admitted watermark_ignored replica_ignored gap_ignored copy_unannounced old_link_kept".split()
 SWITCHOVER_PLANTS = "no_catch_up promise_forgotten".split()
 
 # The search for a planted bug stops at the first history that shows it. For these rare ones it starts at a seed that is known to do so.

@@ -29,7 +29,8 @@ struct sync_offer {
 
 /* The synchronous side of the link to the master. */
 struct sync_link {
-    uint64_t term; /* 0: the link is asynchronous */
+    uint64_t term;   /* 0: the link is asynchronous */
+    uint64_t origin; /* of the master's record */
     char master[SYNC_ID_SIZE + 1];
     struct sync_member announced;
     lsn_t commit;
@@ -69,6 +70,7 @@ struct repl_sync {
     int64_t lease_end_us;
     char lease_to[SYNC_ID_SIZE + 1];
     int64_t other_lease_end_us; /* of the leases that were granted to other nodes than lease_to, or before the start */
+    struct sync_commit commit;  /* the last that was announced on any link */
 
     struct sync_link link; /* the link thread's, without the lock */
 };

@@ -149,7 +149,7 @@ enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history 
     if (!synchronous)
         return OK;
     commit_gate_end_term(s->gate); /* PSYNC may cut or replace the log */
-    s->link = (struct sync_link){.term = record.term, .announced = before.self};
+    s->link = (struct sync_link){.term = record.term, .origin = record.origin, .announced = before.self};
     memcpy(s->link.master, record.members[0].node, sizeof s->link.master);
     return view_of(s).standby ? repl_users_ask(w) : OK;
 }
@@ -197,6 +197,8 @@ enum err repl_sync_message(struct repl_wire *w, const struct slice *argv, size_t
     if (beat != s->link.beat)
         s->link.beat_read_us = commit_gate_now_us();
     s->link.beat = beat;
+    if (s->link.commit != 0 && s->link.term != 0)
+        s->commit = (struct sync_commit){s->link.origin + s->link.term, s->link.commit};
     commit_gate_advance(s->gate, s->link.commit, 0);
     pthread_mutex_unlock(&s->lock);
     return OK;
@@ -295,6 +297,7 @@ void repl_sync_report(struct repl *r, struct cluster_replication *out)
 
     pthread_mutex_lock(&s->lock);
     out->promise = s->view.promise;
+    out->commit = s->commit;
     out->lease_ms = lease_left_ms(s, now_us);
     memcpy(holder, s->lease_to, sizeof holder);
     out->lease_to = out->lease_ms > 0 && s->other_lease_end_us <= now_us ? holder : NULL;

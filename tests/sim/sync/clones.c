@@ -8,7 +8,7 @@
 #include "cluster/model/node.h"
 #include "scene.h"
 
-enum { EPISODES = 4, VERDICT_MS = 4000 };
+enum { EPISODES = 4, VERDICT_MS = 4000, STANDSTILL_MS = 16000 };
 
 /* A machine's disk. */
 struct snapshot {
@@ -203,6 +203,41 @@ static void play_rollback(struct scene *scene, unsigned node)
     start_all(scene, CLUSTER_TICK_MS);
 }
 
+/*
+ * A master is rolled back by writes that no PING has reported. Its replicas may have restarted, and so have forgotten its commits. They
+ * answer once, and then stand still for longer than a handover takes.
+ */
+static void play_failed_handover(struct scene *scene, unsigned node)
+{
+    const struct server *s = &scene->servers[node];
+    const bool restarts_replicas = !scene_one_in(scene, 3);
+    bool is_replica[SCENE_NODES_MAX] = {false};
+    struct snapshot snapshot;
+
+    if (s->p.master != NOBODY || s->p.view.record.member_count < 2)
+        return;
+    take_snapshot(scene, node, &snapshot);
+    run_up_to(scene, 3 * CLUSTER_TICK_MS);
+    stop(scene, node);
+    install(scene, node, &snapshot);
+    for (unsigned i = 0; i < scene->layout.nodes; i++) {
+        is_replica[i] = scene->servers[i].p.master == (int)node;
+        if (is_replica[i] && restarts_replicas)
+            world_restart(scene->world, i);
+    }
+    history_run_for(scene, 2 * CLUSTER_TICK_MS);
+    world_restart(scene->world, node);
+    for (msec_t waited_ms = 0; waited_ms < VERDICT_MS && !identity_is_behind(server_core(s)); waited_ms += SERVER_TURN_MS)
+        history_run_for(scene, SERVER_TURN_MS);
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (is_replica[i])
+            world_freeze(scene->world, i, STANDSTILL_MS);
+    history_run_for(scene, VERDICT_MS);
+    if (scene_one_in(scene, 2))
+        world_restart(scene->world, node);
+    history_run_for(scene, STANDSTILL_MS - VERDICT_MS);
+}
+
 static void play_move(struct scene *scene, unsigned node)
 {
     stop(scene, node);
@@ -220,6 +255,7 @@ void clones_play(struct scene *scene)
     } episodes[] = {
         {"a clone", play_clone},       {"a clone", play_clone}, {"a rollback", play_rollback},
         {"a rollback", play_rollback}, {"a move", play_move},  {"a clone of a paused replica", play_paused_original},
+        {"a failed handover", play_failed_handover},
     };
 
     world_calm(scene->world);

@@ -62,6 +62,7 @@ static const struct plant plants[] = {
     {"rival_admitted", .identity_bugs = IDENTITY_BUG_RIVAL_ADMITTED},
     {"watermark_ignored", .identity_bugs = IDENTITY_BUG_WATERMARK_IGNORED},
     {"replica_ignored", .identity_bugs = IDENTITY_BUG_REPLICA_IGNORED},
+    {"gap_ignored", .identity_bugs = IDENTITY_BUG_GAP_IGNORED},
     {"copy_unannounced", .server_bug = SERVER_BUG_COPY_UNANNOUNCED},
     {"old_link_kept", .server_bug = SERVER_BUG_OLD_LINK_KEPT},
     {"removal_forgotten", .region_bugs = REGION_BUG_REMOVAL_FORGOTTEN},

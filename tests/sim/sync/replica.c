@@ -80,6 +80,7 @@ static void on_record(struct server *s, const struct sync_record *record)
     } else {
         u->state = UPLINK_ASKED;
         u->term = record != NULL && record->mark != SYNC_OFF ? record->term : 0;
+        u->origin = record != NULL ? record->origin : 0;
         u->muted = s->p.view.promise > promise && s->p.view.promise > u->term; /* it may have stood in the same step */
         oracle_stream(s->scene, s->index, u->term, promise);
         send_up(s, (struct packet){.type = PACKET_PSYNC,
@@ -143,6 +144,8 @@ static void grant_lease(struct server *s, msec_t beat)
 static void on_commit(struct server *s, const struct packet *packet)
 {
     s->p.commit = packet->position;
+    if (packet->position != 0 && s->p.uplink.term != 0)
+        s->p.announced_commit = (struct sync_commit){s->p.uplink.origin + s->p.uplink.term, packet->position};
     if (!s->p.uplink.muted && s->p.uplink.term != 0 && !s->no_failover && !s->p.view.standby)
         grant_lease(s, packet->beat);
     replica_acknowledge(s);

@@ -62,6 +62,7 @@ void server_report(struct server *s)
         .promise = p->view.promise,
         .lease_ms = lease_ms > 0 ? lease_ms : 0,
         .lease_to = lease_ms > 0 && p->lease_to[0] != '\0' ? p->lease_to : NULL,
+        .commit = p->announced_commit,
     };
 
     p->report_due = false;

@@ -37,8 +37,9 @@ struct uplink {
     enum uplink_state state;
     unsigned link;
     struct sync_member announced;
-    uint64_t term; /* of the stream; 0: asynchronous */
-    bool muted;    /* the node has promised a greater term since */
+    uint64_t term;   /* of the stream; 0: asynchronous */
+    uint64_t origin; /* of the master's record */
+    bool muted;      /* the node has promised a greater term since */
     struct journal *snapshot;
     slot_t slot; /* of the master's keys */
     msec_t loaded_at, heard, retry_at;
@@ -82,6 +83,7 @@ struct process {
     size_t wanted;           /* CLUSTER_OFFSET_WANTED */
     msec_t lease_end;        /* of the leases that it has granted, on its own clock */
     char lease_to[CLUSTER_ID_SIZE + 1];
+    struct sync_commit announced_commit;
 };
 
 struct server {

@@ -185,6 +185,46 @@ def rollback_unversioned() -> None:
         expect_rollback_survived(nodes, False, is_of_old_release=True)
 
 
+@test("a rolled-back master waits, also after a restart, for a member that has its last write but cannot take over")
+def rollback_without_handover() -> None:
+    with Group(5, witnesses=3) as group:
+        master = group.wait_healthy()
+        replica, = group.replicas()
+        snapshot = snapshot_of(master)
+        must(master, "SET", "key", "acknowledged")
+        for node in group.nodes:
+            node.kill()
+        roll_back(master, snapshot)
+        for node in group.others(master):   # as if no PING had reported the write
+            Path(node.folder, "nodes.conf.peers").unlink(missing_ok=True)
+            conf = Path(node.folder, "nodes.conf")
+            conf.write_text(re.sub(r" seen-\S+ \d+", "", conf.read_text()))
+        replica.start()
+        wait_field(master.start(), "data_loss_detected", 1)     # without the witnesses, nobody can win a term
+        replica.kill()
+        master.kill()
+        for node in group.others(replica):
+            node.start()
+        wait_until(lambda: "node_awaits_replica" in master.log_tail(), 30, "the master says what it waits for")
+        true("waits for a replica that has it" in (text := tool("check", master.address, status=1)), text)
+        replica.start()
+        equal(ask(serving_master([master, replica]), "GET", "key"), "acknowledged")
+
+
+@test("a replica outside the in-sync set reveals a rollback by one write, and a reset on it keeps that write")
+def rollback_known_by_commit() -> None:
+    with shard(2, True, cluster_replica_no_failover="yes") as (master, replica):
+        wait_field(serving_master([master]), "sync_state", "on")
+        wait_for_replicas([master, replica])
+        snapshot = snapshot_of(master)
+        must(master, "SET", "key", "acknowledged")
+        wait_field(replica, "sync_commit_offset", field(master, "sync_commit_offset"))
+        roll_back(master, snapshot)
+        wait_field(master.start(), "node_identity", "rolled_back")
+        must(replica, "SYNCSET", "RESET")
+        equal(ask(serving_master([replica]), "GET", "key"), "acknowledged")
+
+
 @test("after all nodes were killed, a witness still knows that the only master that returns has been rolled back")
 def rollback_known_to_witness() -> None:
     with shard(3, True, cluster_replica_no_failover="yes") as nodes:

@@ -274,7 +274,7 @@ static void mutate(struct rng *rng, struct slice text, struct buf *out)
 START_TEST(note__with_random_damage_is_refused_or_written_again_with_the_same_meaning)
 {
     enum { HEAD = 8 };
-    const struct identity_note valid = {1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12};
+    const struct identity_note valid = {1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12, {13, 14}};
     struct buf first = {0}, bytes = {0};
     struct rng rng;
 
@@ -290,6 +290,7 @@ START_TEST(note__with_random_damage_is_refused_or_written_again_with_the_same_me
         b = identity_note_read(slice_of(bytes.data + HEAD, bytes.size - HEAD));
         ck_assert(a.run == b.run && a.flags == b.flags && a.verdict == b.verdict && a.addressee == b.addressee && a.rival == b.rival &&
                   a.rival_echo == b.rival_echo && a.history == b.history && a.log_end == b.log_end &&
+                  a.commit.term_id == b.commit.term_id && a.commit.position == b.commit.position &&
                   watermark_compare(&a.own, &b.own) == 0 && watermark_compare(&a.remembered, &b.remembered) == 0);
     }
     buf_free(&first);
