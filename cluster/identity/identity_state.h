@@ -68,6 +68,12 @@ static inline bool identity_may_act(const struct cluster *c)
     return !c->identity->is_checking && !c->identity->is_copy;
 }
 
+/* A clone looks rolled back to a peer that has just started, before the others have told it that its original is running. */
+static inline bool identity_may_be_clone(const struct cluster *c)
+{
+    return c->identity->is_rolled_back && c->identity->is_checking;
+}
+
 /* Whether n is known to exchange identity notes, also before it has been heard since the start. */
 static inline bool identity_is_tracked(const struct node *n)
 {

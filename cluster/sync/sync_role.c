@@ -13,6 +13,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/role.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
@@ -232,7 +233,7 @@ static void ask_next_member(struct cluster *c)
 {
     const struct sync_record *record = &c->sync->own->record;
 
-    if (c->now < c->sync->ask_at || term_is_yielding(c))
+    if (c->now < c->sync->ask_at || term_is_yielding(c) || identity_may_be_clone(c))
         return;
     for (unsigned i = 1; i <= record->member_count; i++) {
         unsigned place = (c->sync->asked + i) % record->member_count;
