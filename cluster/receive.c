@@ -488,6 +488,8 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     note_capabilities(l, &in);
     if (in.sender != NULL && admission_takes_message(c, l, in.sender, &in.h, &in.identity))
         return;
+    if (in.sender == NULL)
+        admission_on_stranger(c, l, &in.h, &in.identity);
     if (!region_accepts(c, &in.h)) {
         receive_other_generation(c, l, &in);
         offer_activation(c, &in);

@@ -7,6 +7,7 @@
  */
 #include "cluster/identity/admission.h"
 
+#include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
 #include "cluster/failover/election.h"
@@ -14,6 +15,7 @@
 #include "cluster/identity/self_check.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
+#include "cluster/region/removal.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
@@ -175,10 +177,20 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
     else if (!l->identity.is_capable) /* it may have been downgraded */
         sender->identity = (struct identity_contact){.answered_at = sender->identity.answered_at, .has_sent_records = true};
     if (is_about_me(c, note))
-        self_check_compare(c, sender, note);
+        self_check_compare(c, sender->id, note);
     if (h->type == CODEC_PING && has_flag(note, IDENTITY_WANTS_RECORDS))
         witness_recovery_send(c, l, sender);
     return h->type == CODEC_PONG && l == sender->out && read_answer(c, l, h, note);
+}
+
+/* A node that was rolled back to before it met the sender meets it again. */
+void admission_on_stranger(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note)
+{
+    if (h->type != CODEC_PING || !link_is_inbound(l) || cluster_features(c) == 0 || !is_about_me(c, note) || c->is_confirmed)
+        return;
+    self_check_compare(c, h->sender, note);
+    if (c->identity->is_rolled_back && !handshake_forgotten(c, h->sender) && !removal_has(c, h->sender))
+        handshake_with_sender(c, l, h);
 }
 
 bool admission_takes_probe(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note)

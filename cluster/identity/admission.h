@@ -16,6 +16,9 @@ bool admission_takes_probe(struct cluster *c, const struct link *l, const struct
 bool admission_takes_message(struct cluster *c, struct link *l, struct node *sender, const struct codec_header *h,
                              const struct identity_note *note);
 
+/* Looks at a message from an unknown node, which may know a later state of this one. */
+void admission_on_stranger(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note);
+
 /* Appends this node's note to a PING, PONG or MEET if the peer reads it. Returns the number of extensions written. */
 unsigned admission_write(const struct cluster *c, const struct link *l, struct buf *message);
 

@@ -40,6 +40,7 @@ struct identity_state {
 
     /* The check. It ends first, and c->is_confirmed follows when enough peers have answered. */
     bool is_checking;
+    bool began_alone; /* it knew no peer at its start, but its directory may be older than its membership */
     bool is_rolled_back, has_accepted_rollback;
     struct watermark found;                    /* of the directory, when the check began */
     uint64_t histories[CLUSTER_HISTORIES_MAX]; /* that ended with the log then */

@@ -33,6 +33,7 @@ enum {
     SILENCE_MS = 2000,      /* how long the check waits for a silent address or node */
     HANDOVER_ASK_MS = 5000, /* how long a replica is asked to take over */
     HANDOVER_END_MS = 5000, /* the replica then gives up its last attempt */
+    STRANGERS_MS = 300,     /* a running node dials a peer whose link has closed at every tick */
     VERSIONS_PER_MS = 1 << 10,
 };
 
@@ -130,7 +131,8 @@ void self_check_open(struct cluster *c, const struct cluster_options *options)
     snprintf(s->probe.host, sizeof s->probe.host, "%s", node_host(c, c->myself));
     s->probe.bus_port = c->myself->bus_port;
     begin_check(c);
-    s->is_checking = cluster_is_group(c) || (c->conf_version != 0 && c->node_count > 1);
+    s->is_checking = cluster_is_group(c) || c->conf_version != 0;
+    s->began_alone = c->conf_version != 0 && c->node_count == 1;
 }
 
 static void end_probe(struct cluster *c)
@@ -226,7 +228,7 @@ static bool lacks_own_commit(const struct cluster *c, const struct sync_commit *
            commit->term_id == c->sync->own->record.origin + c->sync->own->record.term && commit->position > c->identity->found.log_position;
 }
 
-void self_check_compare(struct cluster *c, const struct node *peer, const struct identity_note *note)
+void self_check_compare(struct cluster *c, const char *peer, const struct identity_note *note)
 {
     struct identity_state *s = c->identity;
     const struct watermark *remembered = &note->remembered;
@@ -247,7 +249,7 @@ void self_check_compare(struct cluster *c, const struct node *peer, const struct
     action_log(c, LOG_WARNING,
                "node_rolled_back: node %s remembers a later state of this node, so this directory is an old copy, such as a snapshot. "
                "Its data does not count until it has caught up with another node of its shard",
-               peer->id);
+               peer);
     term_end(c, "this node has been rolled back");
     sync_renew_copy(c);
     if (node_is_voter(c->myself))
@@ -255,10 +257,11 @@ void self_check_compare(struct cluster *c, const struct node *peer, const struct
     tell_driver(c);
 }
 
-/* At another address, the original may only be restarting, and it may have the only current data. */
+/* At another address, the original may only be restarting, and it may have the only current data. The shard may be synchronous by now. */
 bool self_check_may_accept_loss(const struct cluster *c)
 {
-    return identity_may_act(c) && (!c->identity->is_rolled_back || c->identity->probe.found_myself);
+    return identity_may_act(c) && (!c->identity->is_rolled_back || c->identity->probe.found_myself) &&
+           !witness_recovery_expects_records(c);
 }
 
 static bool has_caught_up(const struct cluster *c)
@@ -418,7 +421,7 @@ static struct tally tally_of(const struct cluster *c)
         } else if (n->identity.answered_at != 0 && c->now - n->identity.answered_at < c->config.node_timeout_ms) {
             t.refused++;
             t.duplicate += n->identity.verdict == IDENTITY_DUPLICATE;
-        } else if ((identity_is_tracked(n) || is_partner(c, n)) && !has_failed(c, n)) {
+        } else if ((identity_is_tracked(n) || is_partner(c, n) || c->identity->began_alone) && !has_failed(c, n)) {
             t.silent++;
             t.silent_in_shard += is_partner(c, n) || node_is_active_replica(n, c->myself); /* a non-member knows of commits too */
         }
@@ -432,6 +435,8 @@ static bool has_quorum(const struct cluster *c, const struct tally *t)
     const struct sync_record *record = sync_is_active(c) ? &c->sync->own->record : NULL;
     unsigned witnesses = 0;
 
+    if (c->identity->began_alone && t->admitted == 0) /* confirmation would erase the evidence */
+        return false;
     for (unsigned i = 0; record != NULL && i < record->witness_count; i++)
         witnesses += has_admitted(c, node_find(c, record->witnesses[i]));
     if (record != NULL && 2 * witnesses > record->witness_count)
@@ -459,6 +464,14 @@ static bool awaits_member(const struct cluster *c, const struct tally *t)
            (int)t->replicas + 1 < c->config.sync_min_copies;
 }
 
+/* A term that it won alone would outrank the record of the members that it has forgotten. */
+static bool awaits_strangers(const struct cluster *c)
+{
+    const struct identity_state *s = c->identity;
+
+    return s->is_checking && s->began_alone && sync_is_active(c) && c->now - s->began < STRANGERS_MS;
+}
+
 static void review(struct cluster *c)
 {
     struct identity_state *s = c->identity;
@@ -480,7 +493,7 @@ static void review(struct cluster *c)
             s->handover_at = c->now;
         return;
     }
-    if (awaits_member(c, &t) || self_check_is_misplaced(c))
+    if (awaits_member(c, &t) || awaits_strangers(c) || self_check_is_misplaced(c))
         return;
     if (s->is_checking)
         tell_driver(c);
@@ -586,7 +599,7 @@ void self_check_run(struct cluster *c, enum cluster_event_type type)
         s->began = c->now;
         if (s->is_copy)
             action_log(c, LOG_WARNING, "node_is_copy: " IDENTITY_COPY_ADVICE);
-        else if (s->is_checking)
+        else if (s->is_checking && (cluster_is_group(c) || !s->began_alone))
             begin_probe(c);
     }
     if (!node_is_master(c->myself)) /* if it is promoted later, the longer log of its former master has been given up on purpose */

@@ -18,8 +18,8 @@ void self_check_run(struct cluster *c, enum cluster_event_type type);
 /* The part of a note that describes this process. */
 struct identity_note self_check_note(const struct cluster *c);
 
-/* The note says what a peer remembers of this node. */
-void self_check_compare(struct cluster *c, const struct node *peer, const struct identity_note *note);
+/* The note says what the peer with this ID remembers of this node. */
+void self_check_compare(struct cluster *c, const char *peer, const struct identity_note *note);
 
 /* The peer has answered a PING. This may close any link. */
 void self_check_on_answer(struct cluster *c, struct node *peer, enum identity_verdict verdict);

@@ -10,6 +10,7 @@
 #include "cluster/failover/failover_state.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/region/region.h"
+#include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
 
 enum { FIRST_ANSWERS_MS = 500 }; /* after a start, a witness gives the others so long to report a rollback */
@@ -47,12 +48,23 @@ bool witness_recovery_allows(const struct cluster *c, const struct sync_record *
     return true;
 }
 
+bool witness_recovery_expects_records(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count && c->identity->is_recovering; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (is_source(c, n) && !n->identity.has_sent_records && n->identity.answered_at != 0 && !node_is(n, NODE_PFAIL | NODE_FAIL))
+            return true;
+    }
+    return false;
+}
+
 void witness_recovery_send(struct cluster *c, struct link *l, const struct node *to)
 {
     for (size_t i = 0; i < c->sync->entry_count; i++) {
         const struct sync_entry *e = c->sync->entries[i];
 
-        if (sync_record_has_witness(&e->record, to->id))
+        if (sync_record_has_witness(&e->record, to->id) || sync_record_find(&e->record, to->id) != NULL)
             message_send_sync(c, l, CODEC_SYNC_ANSWER, &(struct codec_sync){.term = e->promise, .record = e->record});
     }
     l->identity.has_sent_records = true;
@@ -62,8 +74,11 @@ void witness_recovery_on_record(struct cluster *c, const struct codec_sync *answ
 {
     struct sync_entry *e = c->identity->is_recovering && answer->record.term != 0 ? witness_entry(c, &answer->record) : NULL;
 
-    if (e != NULL)
-        witness_learn(c, e, answer->term, &answer->record);
+    if (e == NULL)
+        return;
+    witness_learn(c, e, answer->term, &answer->record);
+    if (c->identity->is_rolled_back)
+        sync_resume(c, e);
 }
 
 void witness_recovery_on_answer(struct cluster *c, struct node *peer, const struct codec_header *h, const struct identity_note *note)

@@ -11,6 +11,9 @@ void witness_recovery_begin(struct cluster *c);
 /* Whether this node knows all that it may have promised or stored for the record's set. */
 bool witness_recovery_allows(const struct cluster *c, const struct sync_record *record);
 
+/* Whether a peer that answers has yet to send its records. */
+bool witness_recovery_expects_records(const struct cluster *c);
+
 /* Sends a recovering node the records that name it, ahead of the PONG on that link. */
 void witness_recovery_send(struct cluster *c, struct link *l, const struct node *to);
 

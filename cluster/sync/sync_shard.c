@@ -126,6 +126,13 @@ void sync_enter(struct cluster *c, const struct sync_record *record)
     enter(c, witness_entry(c, record));
 }
 
+void sync_resume(struct cluster *c, struct sync_entry *e)
+{
+    if (!sync_is_active(c) && node_is_voter(c->myself) && sync_record_is_on(&e->record) &&
+        sync_record_find(&e->record, c->myself->id) != NULL)
+        enter(c, e);
+}
+
 const char *sync_adopt(struct cluster *c, const struct sync_record *record)
 {
     struct sync_entry *e = c->sync->own;

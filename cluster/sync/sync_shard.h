@@ -58,6 +58,9 @@ void sync_note_capable(struct cluster *c, struct node *n, bool capable);
 /* A node that keeps no record yet makes this one that of its own shard. */
 void sync_enter(struct cluster *c, const struct sync_record *record);
 
+/* A master that was rolled back to before its set was created takes up that set again, if the entry is that of the set. */
+void sync_resume(struct cluster *c, struct sync_entry *e);
+
 /* Ends this node's term or candidacy, and forgets its plans for the set. */
 void sync_stand_down(struct cluster *c, const char *reason);
 

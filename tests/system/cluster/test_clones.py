@@ -247,6 +247,67 @@ def rollback_known_to_witness() -> None:
         equal(ask(serving_master([master]), "EXISTS", "key"), "0")
 
 
+def expect_forgotten_replicas_survive(has_slots: bool) -> None:
+    with Cluster(3, create=False, cluster_node_timeout=2000, sync_replication="yes") as cluster:
+        master, *replicas = cluster.nodes
+        must(master, "CLUSTER", "SAVECONFIG")
+        snapshot = snapshot_of(master)
+        tool("create", master.address, "--shards", 1, "--copies", 1, "--force")
+        if has_slots:
+            snapshot = snapshot_of(serving_master([master]))
+        tool("add", master.address, *[node.address for node in replicas], "--replica-of", master.address, "--force")
+        wait_in_sync(master, *replicas)
+        must(master, "SET", "key", "acknowledged")
+        wait_for_replicas(cluster.nodes)
+        roll_back(master, snapshot)
+        master.start()
+        wait_until(lambda: "node_rolled_back" in master.log_tail(1000), 30, "the master learns of its rollback")
+        equal(ask(serving_master(replicas), "GET", "key"), "acknowledged")
+
+
+@test("a master that is rolled back to before it met its replicas does not overwrite their data")
+def rollback_to_before_joining() -> None:
+    if subject_is_redis():
+        skip("Redis does not notice copies of a node")
+    for has_slots in (False, True):
+        expect_forgotten_replicas_survive(has_slots)
+
+
+@test("a group's master that is rolled back to before the founding does not empty the group")
+def rollback_to_before_founding() -> None:
+    with Group(start=False) as group:
+        first = group.nodes[0].start()
+        wait_field(first, "node_identity", "ok")
+        snapshot = snapshot_of(first)
+        equal(group.start(), first)
+        must(first, "SET", "key", "acknowledged")
+        name = field(first, "node_id")
+        wait_until(lambda: all(f"seen-{name}" in Path(node.folder, "nodes.conf").read_text() for node in group.others(first)), 60,
+                   "the others know the founder's state")
+        roll_back(first, snapshot)
+        equal(ask(group.start(), "GET", "key"), "acknowledged")
+
+
+@test("a master that is rolled back to before sync-replication was turned on waits for a reset")
+def rollback_to_before_sync() -> None:
+    if subject_is_redis():
+        skip("Redis does not notice copies of a node")
+    with Cluster(3, cluster_node_timeout=2000) as cluster:
+        master = cluster.owner_of("key")
+        snapshot = snapshot_of(master)
+        must(master, "CONFIG", "SET", "sync-replication", "yes")
+        wait_field(master, "sync_state", "on")
+        name, version = field(master, "node_id"), int(re.findall(r"confVersion (\d+)", Path(snapshot, "nodes.conf").read_text())[0])
+        saved = Path(next(node for node in cluster.nodes if node is not master).folder, "nodes.conf.peers")
+        wait_until(lambda: saved.exists() and any(int(v) > version + 1 for v in re.findall(rf"{name}\S* (\d+)", saved.read_text())), 60,
+                   "a witness knows the later state")
+        roll_back(master, snapshot)
+        wait_field(master.start(), "sync_state", "stalled")
+        equal(field(master, "node_identity"), "rolled_back")
+        must(master, "SYNCSET", "RESET")
+        wait_field(master, "sync_state", "on")
+
+
 @test("check reports a slot that a rollback has taken from its new shard, until redis-cli has assigned it")
 def rollback_across_move() -> None:
     if subject_is_redis():
