@@ -169,6 +169,15 @@ static void remember_empty_master(struct repl *r, const struct repl_peer_history
         log_event(LOG_WARNING, "replica: cannot record that the master came back empty: %s", err_text());
 }
 
+static bool would_lose_writes(struct repl *r, const struct repl_peer_history *master)
+{
+    lsn_t tail = wal_tail(r->wal), branch;
+    struct history own;
+
+    wal_history(r->wal, &own);
+    return history_branch(&own, tail, &master->history, master->tail, &branch) ? branch < tail : repl_key_count(r) > 0;
+}
+
 enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *master)
 {
     struct repl *r = w->repl;
@@ -196,7 +205,11 @@ enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *ma
     follow = repl_verdict_on_peer(r, &r->replica->peer).follow;
     if (follow == COPY_REFUSE_EMPTY)
         remember_empty_master(r, master);
-    return refuse(r, follow);
+    TRY(refuse(r, follow));
+    /* The PING tells a rolled-back master what this node remembers of it, and the PONG counts only if that process is admitted. */
+    if (node_has_bus(r->node) && master->is_cairn && master->known && would_lose_writes(r, master) && !answers_on_bus(w))
+        return err_set(ERR_INVALID, "the master lacks writes of this replica and does not answer on the cluster bus" KEEPS "It waits");
+    return OK;
 }
 
 void repl_peer_lost_data(struct repl *r)
