@@ -20,7 +20,6 @@
 #include "cluster/group/waiting.h"
 #include "cluster/region/adoption.h"
 #include "cluster/sync/roster.h"
-#include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
 
@@ -103,11 +102,9 @@ bool group_takes_event(struct cluster *c, const struct cluster_event *event)
     return true;
 }
 
-/* Hellos cross generations (rule 19). A standby node waits for the activation, without which it must not lead or stand. */
+/* Hellos cross generations (rule 19). */
 static void learn_record(struct cluster *c, const char *sender, const struct hello *h)
 {
-    if (node_is_standby(c->myself) && sync_region_is_ahead(c, &h->record))
-        return;
     if (group_includes(c, h) && adoption_trusts_record(c, sender, &h->record) && !diagnosis_skips_record(c, &h->record))
         witness_learn(c, c->sync->own, 0, &h->record);
 }

@@ -16,6 +16,7 @@
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/round.h"
+#include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/term.h"
 
@@ -105,6 +106,8 @@ void witness_learn(struct cluster *c, struct sync_entry *e, uint64_t promise, co
     bool newer = record != NULL && sync_record_compare(record, &e->record) > 0;
 
     if (!newer && promise <= e->promise)
+        return;
+    if (newer && node_is_standby(c->myself) && sync_region_is_ahead(c, record)) /* it must not lead or stand without the activation */
         return;
     if (newer)
         e->record = *record;
