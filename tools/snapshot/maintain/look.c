@@ -251,7 +251,7 @@ static bool needs_restores(const struct catalog *c, size_t owner)
         if (generations_outlives(c, owner, c->owners[i].seen_ms, c->owners[owner].seen_ms))
             return false;
     for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
-        if (c->histories[r->history].owner == owner && r->run.reached > 0)
+        if (c->histories[r->history].owner == owner && r->noted && r->run.reached > 0) /* old runs do not name their cluster */
             has_log |= r->notes.node[0] == '\0' || r->notes.changes.count > 0;
     return has_log && c->owners[owner].wrote && c->owners[owner].origin != CATALOG_DISCARDED;
 }
