@@ -218,7 +218,7 @@ struct survey {
 /* The keys that have expired since a snapshot make the log longer, but the data no newer. */
 static uint64_t own_offset(const struct cluster *c)
 {
-    return c->identity->is_rolled_back ? c->identity->found.log_position : c->repl_offset;
+    return c->identity->is_rolled_back || c->identity->keeps_found ? c->identity->found.log_position : c->repl_offset;
 }
 
 /* A standby node that has restarted reports offset 0 until its master accepts it, but its identity note has the end of its log. */

@@ -28,6 +28,12 @@ enum identity_status identity_status(const struct cluster *c);
 /* Another node knows of a later state of this one, or has more of its log. */
 bool identity_is_behind(const struct cluster *c);
 
+/* Where the log ended when the check began. For a master that has not served since, that may have been at an earlier start. */
+uint64_t identity_found_end(const struct cluster *c);
+
+/* Whether the peers have admitted this process. The only master of a cluster serves even before that. */
+bool identity_is_confirmed(const struct cluster *c);
+
 /* Since its start, this master has gone on with rolled-back data because no other copy had more, without an operator. */
 bool identity_has_accepted_rollback(const struct cluster *c);
 

@@ -1,7 +1,7 @@
 /*
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
- *     confVersion N [isCopy 1] [recovering 1] [gapHistory N gapStart N] [seen-ID-GENERATION-POSITION VERSION]...
+ *     confVersion N [isCopy 1] [recovering 1] [gapHistory N gapStart N] [foundEnd N] [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 
@@ -30,6 +30,8 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
     if (c->identity->gap.history != 0)
         buf_append_format(out, " gapHistory %llu gapStart %llu", (unsigned long long)c->identity->gap.history,
                           (unsigned long long)c->identity->gap.start);
+    if (c->identity->keeps_found)
+        buf_append_format(out, " foundEnd %llu", (unsigned long long)c->identity->found.log_position);
     identity_print_watermarks(c, out);
 }
 
@@ -82,6 +84,12 @@ void identity_merge_watermarks(struct cluster *c, struct slice text)
             load_watermark(c, name, version);
 }
 
+static void load_found_end(struct identity_state *s, uint64_t position)
+{
+    s->keeps_found = true;
+    s->found.log_position = position;
+}
+
 bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
 {
     if (slice_equal(name, SLICE_LITERAL("confVersion")))
@@ -94,6 +102,8 @@ bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
         c->identity->gap.history = value;
     else if (slice_equal(name, SLICE_LITERAL("gapStart")))
         c->identity->gap.start = value;
+    else if (slice_equal(name, SLICE_LITERAL("foundEnd")))
+        load_found_end(c->identity, value);
     else
         return load_watermark(c, name, value);
     return true;

@@ -31,6 +31,7 @@ struct identity_state {
     bool is_copy;
     bool is_recovering; /* it has forgotten promises, and some peer has not sent its records yet */
     struct log_gap gap;
+    bool keeps_found; /* found.log_position is saved too, because this master may log expiries and marks before it serves */
 
     uint64_t recovery_run; /* the run in which the last recovery began */
 

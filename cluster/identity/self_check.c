@@ -53,6 +53,16 @@ bool identity_is_behind(const struct cluster *c)
     return c->identity->is_rolled_back || c->identity->has_successor;
 }
 
+uint64_t identity_found_end(const struct cluster *c)
+{
+    return c->identity->found.log_position;
+}
+
+bool identity_is_confirmed(const struct cluster *c)
+{
+    return c->is_confirmed;
+}
+
 bool identity_has_accepted_rollback(const struct cluster *c)
 {
     return c->identity->has_accepted_rollback;
@@ -117,6 +127,7 @@ static void begin_check(struct cluster *c)
 void self_check_open(struct cluster *c, const struct cluster_options *options)
 {
     struct identity_state *s = c->identity;
+    const uint64_t found_end = s->keeps_found && s->found.log_position < options->log.end ? s->found.log_position : options->log.end;
 
     s->bugs = options->identity_bugs;
     rng_seed(&s->rng, ~options->seed);
@@ -124,7 +135,7 @@ void self_check_open(struct cluster *c, const struct cluster_options *options)
         c->conf_version = c->conf_version > WATERMARK_UNVERSIONED ? c->conf_version + 1 : 0;
     else if (c->conf_version == 0 && options->log.generation + options->log.end != 0)
         c->conf_version = WATERMARK_UNVERSIONED;
-    s->found = (struct watermark){c->conf_version, options->log.generation, options->log.end};
+    s->found = (struct watermark){c->conf_version, options->log.generation, found_end};
     s->log.history = options->log.histories[0];
     s->log_end = options->log.end;
     memcpy(s->histories, options->log.histories, sizeof s->histories);
@@ -498,8 +509,9 @@ static void review(struct cluster *c)
     if (s->is_checking)
         tell_driver(c);
     s->is_checking = false;
-    if (s->quorum_at != 0 && (t.silent == 0 || (has_waited && t.admitted > 0)) && (!s->is_rolled_back || has_caught_up(c)) &&
-        !c->disk_stalled)
+    if (t.admitted == 0 && c->node_count > 1) /* the only master is its own quorum, but cannot vouch for itself */
+        return;
+    if (s->quorum_at != 0 && (t.silent == 0 || has_waited) && (!s->is_rolled_back || has_caught_up(c)) && !c->disk_stalled)
         confirm(c);
 }
 
@@ -591,6 +603,19 @@ bool self_check_takes_event(struct cluster *c, const struct cluster_event *event
     return true;
 }
 
+/* Rule 5. What a master logs before it serves must not make its log look longer at the next start. */
+static void keep_found(struct cluster *c, bool is_start)
+{
+    struct identity_state *s = c->identity;
+    const bool serves = identity_may_act(c) && (sync_is_active(c) ? c->sync->term.phase == TERM_HELD : c->ok);
+    const bool waits = c->failover->stepdown.lost || (!c->is_confirmed && !serves);
+    const bool keeps = (is_start || s->keeps_found) && node_is_voter(c->myself) && c->conf_version != 0 && waits;
+
+    if (keeps != s->keeps_found)
+        cluster_changed_durable(c);
+    s->keeps_found = keeps;
+}
+
 void self_check_run(struct cluster *c, enum cluster_event_type type)
 {
     struct identity_state *s = c->identity;
@@ -611,6 +636,7 @@ void self_check_run(struct cluster *c, enum cluster_event_type type)
     }
     if (!c->is_confirmed && !s->is_copy && cluster_features(c) != 0 && (type != CLUSTER_EVENT_MESSAGE || !cluster_is_large(c)))
         review(c);
+    keep_found(c, type == CLUSTER_EVENT_START);
     if (identity_status(c) != s->reported)
         cluster_map_changed(c);
     s->reported = identity_status(c);

@@ -150,17 +150,17 @@ static void update_replication(struct cluster_service *s, const struct cluster_m
 }
 
 /*
- * A master logs expiries even before it serves. If it has been rolled back, its replicas have other bytes at those positions under the
- * same replication ID, and a partial resynchronization would splice the two logs.
+ * A master logs expiries even before it serves, and the only master serves before it is confirmed. If it has been rolled back, its replicas
+ * have other bytes at those positions under the same replication ID, and a partial resynchronization would splice the two logs.
  */
 static void separate_history(struct cluster_service *s, const struct cluster_map *map)
 {
-    const bool is_behind = identity_is_behind(s->core);
+    const bool is_behind = identity_is_behind(s->core) && (s->is_unproven || s->is_unconfirmed);
+    const bool was_replaced = s->is_unproven && map->replica && wal_tail(node_wal(s->node)) > s->found_end;
 
-    if (!s->is_unproven || !(is_behind || map->replica || (map->ok && cluster_service_sync_state(s) == SYNC_OFF)))
-        return;
-    s->is_unproven = false;
-    if (node_is_replica(s->node) || !(is_behind || (map->replica && wal_tail(node_wal(s->node)) > s->found_end)))
+    s->is_unproven &= !is_behind && !map->replica && !(map->ok && cluster_service_sync_state(s) == SYNC_OFF);
+    s->is_unconfirmed &= !is_behind && !map->replica && !identity_is_confirmed(s->core);
+    if (node_is_replica(s->node) || !(is_behind || was_replaced))
         return;
     if (origin_branch_at(s->node, s->found_end) != OK) {
         log_event(LOG_WARNING, "cluster: cannot create a new replication ID for data that may be outdated: %s. Stopping.", err_text());

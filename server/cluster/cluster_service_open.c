@@ -145,7 +145,6 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
         core.keys = (struct cluster_keys){count_keys, s};
     core.copy_id = control_get(wal_control(node_wal(s->node))).copy_id;
     core.log = found_log(node_wal(s->node));
-    s->found_end = core.log.end;
     /* An import is not logged. */
     core.no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0 && !options->has_data;
     if (s->repl != NULL)
@@ -239,7 +238,8 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
         return e;
     }
     peer_watermarks_load(s);
-    s->is_unproven = identity_status(s->core) != IDENTITY_STATUS_OK;
+    s->found_end = identity_found_end(s->core);
+    s->is_unproven = s->is_unconfirmed = identity_status(s->core) != IDENTITY_STATUS_OK;
     s->drop = slot_drop_new(&(struct slot_drop_options){
         .set = node_set(s->node), .journal = node_journal(s->node), .dropped = on_dropped, .forbidden = is_replica, .context = s});
     s->hold = write_hold_new(s->node, cluster_service_on_held, s);

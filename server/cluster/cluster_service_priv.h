@@ -45,8 +45,9 @@ struct cluster_service {
     struct cluster_config *put_off; /* Under core_lock: settings for the next tick; NULL: none */
     bool tls_first;                 /* Under lock: tls-cluster as the core knows it, which gives the order of ports in its messages */
     bool stepping;                  /* Under lock: core_lock is held too */
-    lsn_t found_end;                /* the log's end at the start */
+    lsn_t found_end;                /* identity_found_end at the start */
     bool is_unproven;               /* Under lock: since the start, this master has neither served nor begun a history of its own */
+    bool is_unconfirmed;            /* Under lock: likewise, but it may have served before its peers have admitted it */
     lsn_t reported;                 /* Under lock: the log's end as the core knows it */
     struct buf unsaved;             /* Under lock: nodes.conf that may wait; empty: nothing waits */
     bool saves_next;                /* Under lock: this step ends with a save, a note is not needed */
@@ -85,7 +86,7 @@ void cluster_holdings_forget(struct cluster_service *s);
 
 void cluster_service_on_event(void *context, const struct cluster_event *event); /* from the bus */
 void cluster_service_on_message(void *context, link_t link, uint8_t *bytes, size_t size, bool over_tls);
-void cluster_service_on_held(void *context);                                     /* from write_hold.h */
-void cluster_service_report(void *context);                                      /* tells the core where the data stands */
+void cluster_service_on_held(void *context); /* from write_hold.h */
+void cluster_service_report(void *context);  /* tells the core where the data stands */
 
 #endif

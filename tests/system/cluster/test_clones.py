@@ -12,6 +12,7 @@ from harness.cluster import Cluster, cli, wait_for_replicas
 from harness.cluster_tool import tool
 from harness.group import Group
 from harness.in_sync import PATIENT_MS, Appender, ask, field, wait_field, wait_in_sync
+from harness.replicas import wait_caught_up
 from harness.resp import ConnectionLost
 from harness.runner import equal, skip, test, true
 from harness.server import Server, must, subject_is_redis, temporary_folder, wait_until
@@ -45,6 +46,12 @@ def roll_back(node: Server, snapshot: str) -> None:
     node.kill()
     shutil.rmtree(node.folder)
     shutil.copytree(snapshot, node.folder)
+
+
+def saved_position(peer: Server, node: Server) -> int:
+    """How far the peer has saved that the node's log has come."""
+    saved = Path(peer.folder, "nodes.conf.peers")
+    return max(map(int, re.findall(rf"{field(node, 'node_id')}-\d+-(\d+)", saved.read_text() if saved.exists() else "")), default=0)
 
 
 def serving_master(nodes: list[Any]) -> Any:
@@ -331,6 +338,68 @@ def rollback_across_move() -> None:
         wait_until(lambda: all(node.info("cluster")["slots_unclaimed"] == "0" for node in (source, target)), 60, "both agree")
 
 
+@test("keys that have expired since a snapshot do not hide its rollback at the next start")
+def rollback_with_expired_keys() -> None:
+    with shard(3, True) as nodes:
+        master = serving_master(nodes)
+        for number in range(100):
+            must(master, "SET", f"session:{number}", 1, "PX", 2000)
+        expired, snapshot = time.time() + 2, snapshot_of(master)
+        must(master, "SET", "key", "acknowledged")
+        for node in nodes:
+            node.kill()
+        roll_back(master, snapshot)
+        master.start()
+        wait_until(lambda: time.time() > expired + 1, 10, "the keys are due")
+        master.stop()
+        for node in reversed(nodes):
+            node.start()
+        equal(ask(serving_master(nodes), "GET", "key"), "acknowledged")
+
+
+@test("a rolled-back asynchronous master still hands over after it has expired keys and was restarted")
+def rollback_restarted_while_waiting() -> None:
+    with shard(3, False) as nodes:
+        master, replica, witness = serving_master(nodes), *nodes[1:]
+        for number in range(100):
+            must(master, "SET", f"session:{number}", 1, "PX", 2000)
+        wait_caught_up(witness, master)
+        snapshot = snapshot_of(master)
+        witness.stop()
+        must(master, "SET", "key", "acknowledged")
+        wait_caught_up(replica, master)
+        end = int(field(master, "master_repl_offset"))
+        wait_until(lambda: saved_position(replica, master) >= end, 60, "the replica has saved the master's position")
+        replica.kill()
+        shutil.copy(Path(replica.folder, "nodes.conf.peers"), witness.folder)  # it knows of the write, like another master, but lacks it
+        roll_back(master, snapshot)
+        witness.start()
+        wait_field(master.start(), "node_identity", "rolled_back")
+        wait_until(lambda: master.info("stats")["expired_keys"] == "100", 60, "the keys have expired")
+        master.restart()
+        replica.start()
+        equal(ask(serving_master(nodes), "GET", "key"), "acknowledged")
+
+
+@test("the only master, rolled back to before the cluster secret, hands over when it reaches its replica again")
+def rollback_before_secret() -> None:
+    with shard(2, False) as (master, replica):
+        wait_for_replicas([serving_master([master]), replica])
+        snapshot = snapshot_of(master)
+        tool("secret", master.address, "set", "s" * 20, "--no-save")
+        must(master, "SET", "key", "acknowledged")
+        wait_caught_up(replica, master)
+        end = int(field(master, "master_repl_offset"))
+        wait_until(lambda: saved_position(replica, master) >= end, 60, "the replica has saved the master's position")
+        roll_back(master, snapshot)
+        master.options["cluster_node_timeout"] = 1000
+        master.start()
+        wait_until(lambda: "slave,fail " in ask(master, "CLUSTER", "NODES"), 60, "the master gives its replica up")
+        must(serving_master([master]), "CONFIG", "SET", "cluster-secret", "s" * 20)
+        wait_field(master, "master_link_status", "up")
+        equal(ask(serving_master([replica]), "GET", "key"), "acknowledged")
+
+
 @test("a group's master that is rolled back loses no acknowledged write")
 def rollback_group() -> None:
     with Group() as group:
@@ -341,6 +410,7 @@ def rollback_group() -> None:
 def promoted_while_checking() -> None:
     with shard(2, False) as (master, replica):
         wait_for_replicas([serving_master([master]), replica])
+        wait_until(lambda: "0-16383" in Path(replica.folder, "nodes.conf").read_text(), 60, "the replica has saved its master's slots")
         replica.stop()
         must(master, "SET", "given-up", 1)
         master.kill()
