@@ -13,11 +13,11 @@ struct census_options {
     size_t seed_count;
     const struct net_endpoint *candidates; /* further nodes, which need not be members yet */
     size_t candidate_count;
-    bool slot_bytes;   /* also ask the masters for the size of each slot */
-    bool restricted;   /* send only commands that the user of the nodes' own links may run */
-    bool active_only;  /* list the nodes of a standby region, but do not ask them */
+    bool slot_bytes;        /* also ask the masters for the size of each slot */
+    bool restricted;        /* send only commands that the user of the nodes' own links may run */
+    bool active_only;       /* list the nodes of a standby region, but do not ask them */
     bool crosses_rehearsal; /* a node in a rehearsal counts although the seed is in none, and the reverse */
-    msec_t timeout_ms; /* for silent nodes, which all wait side by side; 0 stands for CENSUS_TIMEOUT_MS */
+    msec_t timeout_ms;      /* for silent nodes, which all wait side by side; 0 stands for CENSUS_TIMEOUT_MS */
 };
 
 enum { CENSUS_TIMEOUT_MS = 5000, CENSUS_FAILED_TIMEOUT_MS = 500 };

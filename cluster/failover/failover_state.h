@@ -86,10 +86,10 @@ struct stepdown {
     uint64_t found_copy_id; /* of the data in place */
     bool found_other_copy;
     bool lost, leaving;
-    msec_t ask_at;    /* the next request to a replica */
-    unsigned asked;   /* requests so far */
+    msec_t ask_at;          /* the next request to a replica */
+    unsigned asked;         /* requests so far */
     bool has_named_standby; /* it has logged that it waits because of a standby copy */
-    msec_t all_up_at; /* lost: since when every replica answers; 0: not all do */
+    msec_t all_up_at;       /* lost: since when every replica answers; 0: not all do */
 };
 
 /* The evidence for this node's health. The judgement is node_sickness(c->myself). See diagnosis.c. */

@@ -209,8 +209,9 @@ static void explain_group(const struct cluster *c, struct buf *out)
     struct group_report r;
 
     if (self_check_is_misplaced(c)) {
-        buf_append_str(out, "This node does not find itself at its former address or in group-nodes. If it has moved, list its address. "
-                            "If it is a clone, empty its directory.");
+        buf_append_str(out,
+                       "This node does not find itself at its former address or in group-nodes. If it has moved, list its address. "
+                       "If it is a clone, empty its directory.");
         return;
     }
     if (membership_has_ended(c, c->myself)) {

@@ -116,14 +116,14 @@ struct cluster_options {
     struct cluster_config config;
     struct cluster_keys keys;
     struct cluster_found_log log;
-    bool replication;      /* the driver obeys REPLICATE, PROMOTE, PAUSE, OFFSET_WANTED; false: this node stays a master */
-    uint64_t copy_id;      /* of the data in place, below 2^63; it changes when data may have been lost (stepdown.h). 0: not tracked */
-    bool no_history;       /* nothing was ever written to the data in place */
-    bool has_data;         /* in a group: it has keys or functions, which joining would erase */
-    unsigned planted_bugs; /* CLUSTER_BUG_*: only for the simulator's own test */
-    unsigned sync_bugs;    /* SYNC_BUG_* (sync.h): likewise */
-    unsigned group_bugs;   /* GROUP_BUG_* (group.h): likewise */
-    unsigned region_bugs;  /* REGION_BUG_* (region.h): likewise */
+    bool replication;       /* the driver obeys REPLICATE, PROMOTE, PAUSE, OFFSET_WANTED; false: this node stays a master */
+    uint64_t copy_id;       /* of the data in place, below 2^63; it changes when data may have been lost (stepdown.h). 0: not tracked */
+    bool no_history;        /* nothing was ever written to the data in place */
+    bool has_data;          /* in a group: it has keys or functions, which joining would erase */
+    unsigned planted_bugs;  /* CLUSTER_BUG_*: only for the simulator's own test */
+    unsigned sync_bugs;     /* SYNC_BUG_* (sync.h): likewise */
+    unsigned group_bugs;    /* GROUP_BUG_* (group.h): likewise */
+    unsigned region_bugs;   /* REGION_BUG_* (region.h): likewise */
     unsigned identity_bugs; /* IDENTITY_BUG_* (identity.h): likewise */
 };
 

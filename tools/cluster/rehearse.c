@@ -1,6 +1,7 @@
 /*
  * rehearse.c - begins and ends the rehearsal of a promotion. The nodes isolate themselves, so an interrupted run harms nothing.
  */
+#include "base/check.h"
 #include "base/net/subnet.h"
 #include "cluster/admin/census.h"
 #include "cluster/admin/info_text.h"
@@ -245,6 +246,7 @@ static enum err run(struct rehearsal *r)
 {
     const struct census_node *first = &r->census->nodes[r->census->seed];
 
+    check(r->census->nodes != NULL);
     if (r->census->is_rehearsal || info_text_is(census_info(first), "region_role", "standby"))
         r->region = first->row.region;
     /* A node may have been down while the rest of its region left the rehearsal and was promoted. */

@@ -37,9 +37,9 @@ struct plant {
     unsigned group_bugs; /* GROUP_BUG_*; only with --group */
     enum server_bug server_bug;
     unsigned core_bugs;
-    unsigned region_bugs;  /* REGION_BUG_* and HOLDER_BUG_*; only with --regions */
+    unsigned region_bugs;   /* REGION_BUG_* and HOLDER_BUG_*; only with --regions */
     unsigned identity_bugs; /* IDENTITY_BUG_*; only with --clones */
-    unsigned cluster_bugs; /* CLUSTER_BUG_*; only with --sick */
+    unsigned cluster_bugs;  /* CLUSTER_BUG_*; only with --sick */
 };
 
 /* NULL if there is no such plant. */

@@ -264,6 +264,7 @@ static void mutate(struct rng *rng, struct slice text, struct buf *out)
 {
     buf_clear(out);
     buf_append(out, text.data, 1 + rng_below(rng, text.size));
+    check(out->data != NULL);
     for (uint64_t left = rng_below(rng, 4); left > 0; left--) {
         const uint8_t byte = (uint8_t)rng_next(rng);
 
