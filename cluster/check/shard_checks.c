@@ -36,8 +36,9 @@ void check_slots(struct inspection *in, const struct inspected *n)
                                              "backup, or assign the slots without their keys with `redis-cli --cluster fix`."};
     static const struct advice down = {FINDING_CRITICAL, "Start the masters that are down, or repair the network between the bus ports."};
     static const struct advice open = {FINDING_WARNING, "If no resharding is running, finish it with `redis-cli --cluster fix`."};
-    static const struct advice lost = {FINDING_CRITICAL, "If all masters are running, assign the slots with `redis-cli --cluster fix`. If "
-                                                         "their shard was rolled back, restore their keys from a backup."};
+    static const struct advice lost = {FINDING_CRITICAL,
+                                       "If all masters are running, assign the slots with `redis-cli --cluster fix`. If "
+                                       "their shard was rolled back, restore their keys from a backup."};
     const uint64_t unclaimed = info_text_number(n->info, "slots_unclaimed");
     const uint64_t assigned = info_text_number(n->info, "cluster_slots_assigned");
 

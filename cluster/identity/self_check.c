@@ -271,8 +271,7 @@ void self_check_compare(struct cluster *c, const char *peer, const struct identi
 /* At another address, the original may only be restarting, and it may have the only current data. The shard may be synchronous by now. */
 bool self_check_may_accept_loss(const struct cluster *c)
 {
-    return identity_may_act(c) && (!c->identity->is_rolled_back || c->identity->probe.found_myself) &&
-           !witness_recovery_expects_records(c);
+    return identity_may_act(c) && (!c->identity->is_rolled_back || c->identity->probe.found_myself) && !witness_recovery_expects_records(c);
 }
 
 static bool has_caught_up(const struct cluster *c)

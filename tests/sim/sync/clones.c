@@ -253,8 +253,12 @@ void clones_play(struct scene *scene)
         const char *name;
         void (*play)(struct scene *scene, unsigned node);
     } episodes[] = {
-        {"a clone", play_clone},       {"a clone", play_clone}, {"a rollback", play_rollback},
-        {"a rollback", play_rollback}, {"a move", play_move},  {"a clone of a paused replica", play_paused_original},
+        {"a clone", play_clone},
+        {"a clone", play_clone},
+        {"a rollback", play_rollback},
+        {"a rollback", play_rollback},
+        {"a move", play_move},
+        {"a clone of a paused replica", play_paused_original},
         {"a failed handover", play_failed_handover},
     };
 

@@ -324,7 +324,7 @@ def _() -> None:
         equal([keys(repository, f"--until={until}") for until in (during, "latest", "all")], ["test", "new", "new"])
 
 
-@test("a group that goes on without its data reports that it needs a backup, and its old data is the latest only until a write", seconds=240)
+@test("a group that goes on without its data needs a backup, and its old data is the latest only until a write", seconds=240)
 def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())
     with RegionGroup(witnesses=1, **options) as r:
