@@ -168,6 +168,7 @@ static void confirm(struct cluster *c)
     c->is_confirmed = true;
     s->is_rolled_back = false;
     cluster_changed_durable(c);
+    cluster_map_changed(c);
     if (s->found.version != 0 && !cluster_is_large(c))
         cluster_tell_all(c, 1);
 }
