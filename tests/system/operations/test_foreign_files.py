@@ -7,7 +7,7 @@ import unittest.mock
 
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
-from harness.server import SUBJECT, Server, free_port, temporary_folder
+from harness.server import SUBJECT, Server, free_port, temporary_folder, wait_until
 from harness.snapshots import Repository, need_tool
 
 
@@ -32,7 +32,7 @@ def _() -> None:
         own += create(node.folder, "snapshots/7/store/1.sst", "snapshots/cairn-temporary-0/log/history", f"copies/{'a' * 40}/0.sst",
                       "receive/0.sst", "rewind/0.sst")
     with master, replica, master.connect() as c:
-        equal([path for path in own if path.exists()], [])
+        wait_until(lambda: not any(path.exists() for path in own), 30, "the own files are gone")  # a thread removes those of a full sync
         c.must("SET", "key", 1)
         follow(replica, master)
         wait_caught_up(replica, master)
