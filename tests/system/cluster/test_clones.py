@@ -334,8 +334,8 @@ def rollback_across_move() -> None:
         wait_until(lambda: target.info("cluster")["slots_unclaimed"] == "1", 60, "nobody claims the slot")
         true("to a master that does not have them" in (text := tool("check", source.address, status=1)), text)
         cli("--cluster", "fix", source.address, "--cluster-yes", stdin=b"yes\n")
-        wait_until(lambda: [ask(node, "SET", "a", 1) for node in (source, target)].count("OK") == 1, 60, "one master serves the slot")
-        wait_until(lambda: all(node.info("cluster")["slots_unclaimed"] == "0" for node in (source, target)), 60, "both agree")
+        wait_until(lambda: [ask(node, "SET", "a", 1) for node in cluster.nodes].count("OK") == 1, 60, "one master serves the slot")
+        wait_until(lambda: all(node.info("cluster")["slots_unclaimed"] == "0" for node in cluster.nodes), 60, "all agree")
 
 
 @test("keys that have expired since a snapshot do not hide its rollback at the next start")
