@@ -66,6 +66,13 @@ static bool outranks(const struct identity_note *a, const struct identity_note *
     return has_flag(a, IDENTITY_CHECKED) != has_flag(b, IDENTITY_CHECKED) ? has_flag(a, IDENTITY_CHECKED) : a->run > b->run;
 }
 
+/* Whether a master would give up its role, its epoch or slots by this header. */
+static bool contradicts_map(const struct cluster *c, const struct node *n, const struct codec_header *h)
+{
+    return node_is_voter(n) && !cluster_is_group(c) &&
+           (h->master[0] != '\0' || h->config_epoch < n->config_epoch || memcmp(h->slots, n->slots, SLOT_BYTES) != 0);
+}
+
 /* Rule 3. Any other node that was rolled back is admitted, so that it can hand over or catch up at once. */
 static bool is_outdated(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
 {
@@ -77,10 +84,7 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
     if (!watermark_is_behind(&note->own, highest) || note->own.version == highest->version ||
         identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
         return false;
-    if (has_flag(note, IDENTITY_CONFIRMED))
-        return true;
-    return node_is_voter(n) && !cluster_is_group(c) &&
-           (h->master[0] != '\0' || h->config_epoch < n->config_epoch || memcmp(h->slots, n->slots, SLOT_BYTES) != 0);
+    return has_flag(note, IDENTITY_CONFIRMED) || contradicts_map(c, n, h);
 }
 
 static enum identity_verdict judge(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
@@ -91,6 +95,9 @@ static enum identity_verdict judge(const struct cluster *c, const struct node *n
     if (l->identity.run != 0 && l->identity.run == admitted->run)
         return IDENTITY_ADMITTED;
     if (l->identity.run != 0 && note->run == 0) /* only a note can admit a process that has been refused or replaced */
+        return IDENTITY_UNDECIDED;
+    /* A process sends no note to a peer of which its nodes.conf has no watermark. The refusal makes it send one. */
+    if (note->run == 0 && l->identity.is_capable && n->identity.highest.version != 0 && contradicts_map(c, n, h))
         return IDENTITY_UNDECIDED;
     if (may_be_running(c, n) && !has_same_address(c, n, l, h) && !outranks(note, admitted) &&
         !identity_has_bug(c, IDENTITY_BUG_RIVAL_ADMITTED))
