@@ -66,11 +66,16 @@ static bool outranks(const struct identity_note *a, const struct identity_note *
     return has_flag(a, IDENTITY_CHECKED) != has_flag(b, IDENTITY_CHECKED) ? has_flag(a, IDENTITY_CHECKED) : a->run > b->run;
 }
 
-/* Whether a master would give up its role, its epoch or slots by this header. */
+/* Whether a master would give up its role, its epoch or slots by this header. Only its replicas may show that it is a master. */
 static bool contradicts_map(const struct cluster *c, const struct node *n, const struct codec_header *h)
 {
-    return node_is_voter(n) && !cluster_is_group(c) &&
-           (h->master[0] != '\0' || h->config_epoch < n->config_epoch || memcmp(h->slots, n->slots, SLOT_BYTES) != 0);
+    const struct node *master = h->master[0] != '\0' ? node_find(c, h->master) : NULL;
+
+    if (cluster_is_group(c))
+        return false;
+    if (!node_is_voter(n))
+        return master != NULL && master->master == n;
+    return h->master[0] != '\0' || h->config_epoch < n->config_epoch || memcmp(h->slots, n->slots, SLOT_BYTES) != 0;
 }
 
 /* Rule 3. Any other node that was rolled back is admitted, so that it can hand over or catch up at once. */
