@@ -113,8 +113,9 @@ def _() -> None:
             must(node, "CONFIG", "SET", "availability-zone", zone)
         Repository().backup(first)
         check.clean()
-        equal(tool(*check.words).splitlines()[1:],
-              ["Not in use: witnesses, standby, promotion, self-repair, certificates, archive", "6 nodes, no findings."])
+        note, _, _, *rest = tool(*check.words).splitlines()
+        true(note.startswith("Note:") and "secret" in note, note)
+        equal(rest, ["Not in use: witnesses, standby, promotion, self-repair, certificates, archive", "6 nodes, no findings."])
         check.finds("copies", "but should have 3", "--copies", 3)
         report_backup(second, hours_ago=50)
         check.finds("backup", "Other shards have a recent backup", at=second)
