@@ -102,6 +102,7 @@ static void play_clone(struct scene *scene, unsigned original)
     struct snapshot snapshot;
     struct sync_view before;
 
+    admin_command(scene, original, CLUSTER_CMD_SAVECONFIG, ""); /* with outdated addresses, the clone would reach nobody */
     take_snapshot(scene, original, &snapshot);
     if (scene_one_in(scene, 3))
         change_roles(scene, original);
