@@ -17,6 +17,7 @@
 #include "base/words.h"
 #include "server/client/clients.h"
 #include "server/node/commit_gate.h"
+#include "server/node/group_view.h"
 #include "server/node/health.h"
 #include "server/replication/sync/repl_sync_priv.h"
 #include "server/run/call.h"
@@ -64,6 +65,18 @@ static bool needs_members(const struct repl_sync *s)
     return lacks_copies(s) || (s->view.wait_count == 0 && node_health(s->repl->node) != 0);
 }
 
+/* A server outside the group may follow its master, but the core would refuse it only after writes have waited for it. */
+static bool is_in_group(void *node, const char *id)
+{
+    struct group_view view;
+
+    group_view_get(node, &view);
+    for (unsigned i = 0; i < view.node_count; i++)
+        if (strcmp(view.nodes[i].id, id) == 0)
+            return true;
+    return false;
+}
+
 void repl_sync_master_tick(struct repl_sync *s)
 {
     struct repl *r = s->repl;
@@ -75,6 +88,8 @@ void repl_sync_master_tick(struct repl_sync *s)
         return;
     if (needs_members(s))
         sync_peers_pardon(&s->peers, m.now_us);
+    if (node_is_group(r->node))
+        sync_peers_keep_out(&s->peers, m.now_us, r->node, is_in_group);
     sync_peers_tick(&s->peers, &m);
     repl_sync_advance(s);
     sync_peers_note_end(&s->peers, wal_tail(r->wal));

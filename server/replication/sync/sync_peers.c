@@ -194,6 +194,13 @@ void sync_peers_pardon(struct sync_peers *all, int64_t now_us)
     sync_backoff_end(&all->backoff, now_us);
 }
 
+void sync_peers_keep_out(struct sync_peers *all, int64_t now_us, void *context, bool (*is_wanted)(void *context, const char *node))
+{
+    for (struct sync_peer *p = all->list; p < all->list + all->count; p++)
+        if (p->stage == SYNC_OUTSIDE && p->link != 0 && p->join_after_us <= now_us && !is_wanted(context, p->member.node))
+            p->join_after_us = now_us + 1;
+}
+
 static bool has_lost_link_to_member(const struct sync_peers *all)
 {
     for (size_t i = 0; i < all->count; i++)

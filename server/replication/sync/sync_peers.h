@@ -108,6 +108,9 @@ bool sync_peers_note_busy(struct sync_peers *all, uint64_t link, int64_t busy_us
 /* The master needs another member, so replicas may join however often they have been dropped. */
 void sync_peers_pardon(struct sync_peers *all, int64_t now_us);
 
+/* The replicas that fail the test do not begin to join at the tick of this time, so no write waits for them. */
+void sync_peers_keep_out(struct sync_peers *all, int64_t now_us, void *context, bool (*is_wanted)(void *context, const char *node));
+
 /* The next SYNC_EVENT_READY or SYNC_EVENT_DROP, without its term; false if there is none. Call sync_peers_answered after it. */
 bool sync_peers_request(struct sync_peers *all, const struct sync_moment *m, struct sync_event *out);
 void sync_peers_answered(struct sync_peers *all, const struct sync_event *request, int64_t now_us);
