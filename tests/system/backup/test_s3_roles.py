@@ -8,7 +8,7 @@ from harness.mock_server import HttpHandler, MockServer
 from harness.runner import equal, test, true
 from harness.s3_credentials import NO_KEYS, await_round, issue, section, used_with, write
 from harness.s3_mock import Mock, element
-from harness.server import Server
+from harness.server import Server, wait_until
 from harness.snapshots import archiving
 
 ROLE = "arn:aws:iam::123456789012:role/back+up"
@@ -62,6 +62,8 @@ def _() -> None:
             with Server(env=repository.environment, **archiving(repository)) as node:
                 repository.backup(node)
                 await_round(mock, "FIRST")
+                # The audit of the archive gets its own credentials. A late request for them would make the revoked key valid again.
+                wait_until(lambda: node.info("archive")["archive_restorable"] == "1", 60, "the audit has its credentials")
                 write(mock, "token", PROOF + "SECOND")
                 del mock.keys["FIRST"]
                 await_round(mock, "SECOND")
