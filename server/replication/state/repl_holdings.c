@@ -408,8 +408,18 @@ void repl_holdings_get(struct repl *r, struct holdings *out)
     pthread_mutex_unlock(&r->holdings->lock);
 }
 
+/* A start ignores the marks in the log unless the file exists. After a failure, which write_file logs, the thread tries again. */
+static void create_file(struct repl *r)
+{
+    pthread_mutex_lock(&r->holdings->file_lock);
+    (void)!settle(r, true);
+    pthread_mutex_unlock(&r->holdings->file_lock);
+}
+
 void repl_holdings_note(struct repl *r, const struct holdings *mark, lsn_t end)
 {
+    if (!atomic_load(&r->holdings->in_use))
+        create_file(r);
     pthread_mutex_lock(&r->holdings->lock);
     remember(r->holdings, mark, end);
     set_wait(r->holdings, RELEASE_NONE, 0, NULL);

@@ -58,7 +58,7 @@ void repl_holdings_forget(struct repl *r);
 /* They are empty while the data lacks a change. */
 void repl_holdings_get(struct repl *r, struct holdings *out);
 
-/* The next frame is this mark, and ends at `end`. Ends the wait. */
+/* The next frame is this mark, and ends at `end`. Ends the wait. For the first mark, it waits for the disk. */
 void repl_holdings_note(struct repl *r, const struct holdings *mark, lsn_t end);
 
 /* Syncs the log, and reports a wait. A verdict wakes `waiter`. Reporting the same wait again changes nothing. */

@@ -9,7 +9,7 @@ from typing import Any
 from harness.library import shared_library
 from harness.powercut import PoweredServer
 from harness.regions import SLOTS, RegionCluster, RegionGroup, RegionNode, slot_of, wait_for_no
-from harness.replicas import offset
+from harness.replicas import offset, wait_linked
 from harness.rewinding import counters, log_of
 from harness.runner import equal, test, true
 from harness.server import must, temporary_folder, wait_until
@@ -84,6 +84,22 @@ def outrun(master: RegionNode, key: str) -> None:
         must(master, "DEBUG", "DRAIN")
         return int(master.info("replication")["repl_backlog_first_byte_offset"]) > end + 1
     wait_until(is_gone, 60, "the master's log moves on", 0.1)
+
+
+@test("a standby node that is killed just after its first mark still holds the slots")
+def _() -> None:
+    r = RegionCluster(shards=1, **STEADY)
+    master, copy = r.nodes
+    with master, copy:
+        must(copy, "CLUSTER", "MEET", master.host, master.port)
+        r.replicate(copy, master)
+        wait_linked(copy)  # its full sync has brought no holdings
+        must(master, "CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
+        wait_until(lambda: copy.info("region").get("region_held_slots") == str(SLOTS), 60, "the first mark arrives", 0.001)
+        true(pathlib.Path(copy.folder, "holdings").exists(), "the file is there before the mark")
+        wait_until(lambda: int(master.info("region")["region_data_time_ms"]) > 0, 60, "the mark is acknowledged", 0.001)
+        r.kill(r.nodes)
+        equal(held(copy.start()), SLOTS)
 
 
 @test("a standby node keeps a moved slot until another has it, also after a power cut, and a promotion finds it there", seconds=300)
