@@ -175,7 +175,8 @@ static enum err open_data(struct node *n, const struct options *o)
     return set_open(&set, &n->set);
 }
 
-static enum err recover(struct node *n)
+/* *found_end: the end of the log before this process adds to it. Keys expire from set_start on. */
+static enum err recover(struct node *n, lsn_t *found_end)
 {
     struct recovery_figures figures = {0};
     msec_t began = clock_steady_ms();
@@ -188,6 +189,7 @@ static enum err recover(struct node *n)
               (unsigned long long)figures.applied, (long long)(clock_steady_ms() - began));
     TRY(import_base(n->import, n));
     set_importing(n->set, n->import != NULL);
+    *found_end = wal_tail(n->wal);
     TRY(set_start(n->set));
     TRY(import_rest(n->import, n));
     import_figures(n->import, &n->imported_keys, &n->imported_expired);
@@ -195,11 +197,11 @@ static enum err recover(struct node *n)
     return OK;
 }
 
-static enum err open_cluster(struct node *n, const struct options *o)
+static enum err open_cluster(struct node *n, const struct options *o, lsn_t found_end)
 {
     struct cluster_service_options cluster = {
         .node = n, .dir = n->dir, .config_file = o->cluster_config_file, .addresses = o->bind, .address_count = o->bind_count,
-        .send_buffer_max = (uint64_t)config_int(n->config, "cluster-link-sendbuf-limit")};
+        .send_buffer_max = (uint64_t)config_int(n->config, "cluster-link-sendbuf-limit"), .found_end = found_end};
     struct buf source = {0};
 
     options_cluster(n->config, &cluster.config);
@@ -216,13 +218,14 @@ static enum err open_cluster(struct node *n, const struct options *o)
 
 enum err node_recover(struct node *n, const struct options *o)
 {
+    lsn_t found_end = 0;
     enum err e;
 
     n->is_first_start = false;
-    TRY(recover(n));
+    TRY(recover(n, &found_end));
     config_hold(n->config); /* CONFIG SET works during loading: an earlier one is read here, and a later one finds these parts */
     scripts_configure(n);
-    e = node_has_bus(n) ? open_cluster(n, o) : OK;
+    e = node_has_bus(n) ? open_cluster(n, o, found_end) : OK;
     n->is_recovered = e == OK;
     config_release(n->config);
     return e;

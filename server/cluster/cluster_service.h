@@ -33,6 +33,7 @@ struct cluster_service_options {
     const char *const *addresses; /* bind, as in bus.h */
     size_t address_count;
     uint64_t send_buffer_max; /* cluster-link-sendbuf-limit */
+    lsn_t found_end; /* of the log at the start. Expiries may have made it longer since, which must not hide a rollback */
 
     /* Only for a replica group (server/group) */
     bool has_data;                                          /* as in struct cluster_options */

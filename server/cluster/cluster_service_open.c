@@ -121,9 +121,9 @@ static uint64_t count_keys(void *context, slot_t slot)
 }
 
 /* A start after a power cut begins a new history, so a replica that is ahead may still have the replication ID of an ancestor. */
-static struct cluster_found_log found_log(struct wal *wal)
+static struct cluster_found_log found_log(struct wal *wal, lsn_t end)
 {
-    struct cluster_found_log log = {.end = wal_tail(wal)};
+    struct cluster_found_log log = {.end = end};
     struct history h;
 
     wal_history(wal, &h);
@@ -144,7 +144,7 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
     if (node_is_cluster(s->node)) /* the slots of a group never move */
         core.keys = (struct cluster_keys){count_keys, s};
     core.copy_id = control_get(wal_control(node_wal(s->node))).copy_id;
-    core.log = found_log(node_wal(s->node));
+    core.log = found_log(node_wal(s->node), options->found_end);
     /* An import is not logged. */
     core.no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0 && !options->has_data;
     if (s->repl != NULL)
