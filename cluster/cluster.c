@@ -221,6 +221,12 @@ const char *cluster_slot_owner(const struct cluster *c, slot_t slot, uint64_t *e
     return n->id;
 }
 
+void cluster_print_unsaved(const struct cluster *c, struct buf *out)
+{
+    if (c->persist_lazy || c->persist_deferred)
+        c->print_conf(c, out);
+}
+
 bool cluster_print_open(const struct cluster *c, struct buf *out)
 {
     if (node_is_master(c->myself))

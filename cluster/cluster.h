@@ -33,6 +33,9 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
 
 /* ---- For the driver ------------------------------------------------------------------------------------------- */
 
+/* At a clean stop: appends the text of nodes.conf, if a change is waiting for the next tick. */
+void cluster_print_unsaved(const struct cluster *c, struct buf *out);
+
 /* This node's id, 40 characters and a terminator; borrowed, changes with RESET HARD, and in a copy of a group's node. */
 const char *cluster_my_id(const struct cluster *c);
 

@@ -268,6 +268,18 @@ void cluster_service_start(struct cluster_service *s)
     atomic_store(&s->started, true);
 }
 
+/* The core's changes since the last tick are newer than what has been noted. */
+static void save_last_changes(struct cluster_service *s)
+{
+    struct buf text = {0};
+
+    if (cluster_service_started(s))
+        cluster_print_unsaved(s->core, &text);
+    if (text.size > 0 || s->unsaved.size > 0)
+        cluster_obey_save(s, buf_slice(text.size > 0 ? &text : &s->unsaved));
+    buf_free(&text);
+}
+
 void cluster_service_close(struct cluster_service *s)
 {
     if (s == NULL)
@@ -276,8 +288,7 @@ void cluster_service_close(struct cluster_service *s)
     write_hold_stop(s->hold);
     bus_close(s->bus);
     background_stop(&s->watermark_saver);
-    if (s->unsaved.size > 0)
-        cluster_obey_save(s, buf_slice(&s->unsaved));
+    save_last_changes(s);
     slot_drop_free(s->drop);
     write_hold_free(s->hold);
     cluster_free(s->core);

@@ -410,7 +410,6 @@ def rollback_group() -> None:
 def promoted_while_checking() -> None:
     with shard(2, False) as (master, replica):
         wait_for_replicas([serving_master([master]), replica])
-        wait_until(lambda: "0-16383" in Path(replica.folder, "nodes.conf").read_text(), 60, "the replica has saved its master's slots")
         replica.stop()
         must(master, "SET", "given-up", 1)
         master.kill()
