@@ -150,13 +150,19 @@ void failure_check(struct cluster *c, struct node *n)
     fail_by_quorum(c, n);
 }
 
+/* A failure in nodes.conf may be long over. A replica that trusted it would stand against a healthy master. */
+static bool is_old_failure_of_my_master(const struct cluster *c, const struct node *n)
+{
+    return n == c->myself->master && n->fail_time <= c->myself->created;
+}
+
 void failure_on_pong(struct cluster *c, struct node *n)
 {
     if (node_is(n, NODE_PFAIL))
         node_set_flags(c, n, 0, NODE_PFAIL);
     if (!node_is(n, NODE_FAIL))
         return;
-    if (node_is_voter(n) && c->now - n->fail_time <= c->config.node_timeout_ms * FAIL_UNDO_FACTOR)
+    if (node_is_voter(n) && c->now - n->fail_time <= c->config.node_timeout_ms * FAIL_UNDO_FACTOR && !is_old_failure_of_my_master(c, n))
         return;
     action_log(c, LOG_NOTICE, "Clear FAIL state for node %.40s: %s", n->id,
                node_is_voter(n) ? "is reachable again and nobody is serving its slots after some time"

@@ -201,6 +201,8 @@ bool node_address_is(const struct cluster *c, const struct node *n, const char *
 
 bool node_set_address(struct cluster *c, struct node *n, const char *ip, uint16_t base, uint16_t second, uint16_t bus)
 {
+    const bool has_moved = n != c->myself && n->ip[0] != '\0' && !node_is(n, NODE_HANDSHAKE);
+
     if (node_address_is(c, n, ip, base, bus) && node_second_port(c, n) == second)
         return false;
     if (ip != n->ip) /* callers may pass the address it has */
@@ -210,6 +212,8 @@ bool node_set_address(struct cluster *c, struct node *n, const char *ip, uint16_
     n->bus_port = bus;
     if (c->myself != NULL && n == c->myself->master && n->ip[0] != '\0')
         c->replicate_due = true;
+    if (has_moved) /* with outdated addresses in nodes.conf, this node or a clone of it would reach no peer */
+        cluster_changed_heard(c);
     cluster_changed(c);
     cluster_map_changed(c);
     return true;

@@ -102,7 +102,6 @@ static void play_clone(struct scene *scene, unsigned original)
     struct snapshot snapshot;
     struct sync_view before;
 
-    admin_command(scene, original, CLUSTER_CMD_SAVECONFIG, ""); /* with outdated addresses, the clone would reach nobody */
     take_snapshot(scene, original, &snapshot);
     if (scene_one_in(scene, 3))
         change_roles(scene, original);
@@ -132,10 +131,7 @@ static void play_clone(struct scene *scene, unsigned original)
     network_heal(network);
 }
 
-/*
- * The clone takes the place of the paused replica, whose link stays open. If it reaches only the master, it may never be confirmed. It is
- * not elected, which no rule could make safe (docs/clones.md), so its nodes.conf must not have a failure of the master that is long over.
- */
+/* The clone takes the place of the paused replica, whose link stays open. If it reaches only the master, it may never be confirmed. */
 static void play_paused_original(struct scene *scene, unsigned original)
 {
     const unsigned clone = scene->layout.nodes;
@@ -147,7 +143,6 @@ static void play_paused_original(struct scene *scene, unsigned original)
 
     if (master == NOBODY)
         return;
-    admin_command(scene, original, CLUSTER_CMD_SAVECONFIG, "");
     take_snapshot(scene, original, &snapshot);
     world_freeze(scene->world, original, pause_ms + CLUSTER_TICK_MS);
     scene->servers[original].has_snapshot = true; /* its directory is now the older one */
