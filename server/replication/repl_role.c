@@ -126,6 +126,8 @@ static enum err follow_address(struct repl *r, const char *host, int port, bool 
 {
     if (!node_is_replica(r->node))
         TRY(repl_role_follow(r));
+    else if (node_has_bus(r->node)) /* for another master, repl_follow has ended the stream already */
+        repl_sync_keep_era(r);
     aim(r, host, port, failover);
     log_event(LOG_NOTICE, "replica_of address=%s:%d", host, port);
     return OK;

@@ -191,6 +191,7 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
 
     if (!repl_verdict(r).may_discard)
         return err_set(ERR_AGAIN, "the master's state has changed during the handshake");
+    repl_sync_end_kept_era(r);
     log_event(LOG_NOTICE, "primary_copy_begins replid=%s offset=%llu", replid, (unsigned long long)offset);
     atomic_store(&r->link.state, REPL_LINK_SYNC);
     repl_copy_set_confirmed(r, false);

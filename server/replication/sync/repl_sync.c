@@ -28,7 +28,7 @@ static enum commit_mode mode_of(const struct repl_sync *s)
     if (s->is_replica && s->view.standby && !s->was_active) /* it has only committed writes, so its reads need no master */
         return COMMIT_OFF;
     if (s->is_replica)
-        return s->stream_term != 0 ? COMMIT_REPLICA : COMMIT_REPLICA_DOWN;
+        return s->stream_term != 0 || s->kept_term != 0 ? COMMIT_REPLICA : COMMIT_REPLICA_DOWN;
     return s->view.leading ? COMMIT_MASTER : COMMIT_NO_TERM;
 }
 
@@ -73,7 +73,7 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view)
         commit_gate_set_mode(s->gate, COMMIT_NO_TERM);
     if (view->standby && !s->view.standby && !turned) {
         s->was_active = true;
-        s->stream_term = 0;
+        s->stream_term = s->kept_term = 0;
         commit_gate_end_term(s->gate); /* the new region may lack even what is committed */
     }
     if (new_term) {
@@ -100,6 +100,7 @@ void repl_sync_set_role(struct repl *r, bool is_replica)
         return;
     pthread_mutex_lock(&s->lock);
     s->is_replica = is_replica;
+    s->kept_term = 0;
     repl_sync_set_mode(s);
     pthread_mutex_unlock(&s->lock);
     if (s->pair != NULL)

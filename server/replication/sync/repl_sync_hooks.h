@@ -48,6 +48,11 @@ int repl_sync_feed(struct repl *r, struct replica *p, struct buf *chunk);
 
 /* ---- On a replica; for the link thread ---- */
 
+/* Before the link is aimed at another address of the same master: held output survives that reconnection. For any thread. */
+void repl_sync_keep_era(struct repl *r);
+/* Before a full sync, which such output must not survive. */
+void repl_sync_end_kept_era(struct repl *r);
+
 /* A new connection is asynchronous until it has announced itself. */
 void repl_sync_link_begin(struct repl *r);
 

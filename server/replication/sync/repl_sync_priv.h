@@ -66,6 +66,8 @@ struct repl_sync {
     /* On a replica */
     struct sync_offer offer;
     uint64_t stream_term; /* of the synchronous stream that is being applied; 0: none */
+    uint64_t kept_term;   /* origin + term of a stream that this node ends only to reconnect; its era goes on meanwhile. 0: none */
+    bool is_reconnecting; /* the one attempt for which kept_term holds has begun */
     bool was_active;      /* this standby node has had no stream since it became one, so it may have writes that are lost */
     int64_t lease_end_us;
     char lease_to[SYNC_ID_SIZE + 1];

@@ -7,6 +7,8 @@
  * (3) Only what is on stable storage counts for the master, so the log is synced whenever the input has been used up. What arrives
  *     during one sync is covered by the next.
  * (4) The master knows a link by the ids that were announced on it, so the link ends when this node takes other ids.
+ * (5) A master's log only grows within a term. So when this node changes to another address of its master, as it does to turn on TLS, held
+ *     output survives if the first attempt continues the stream in the same term.
  */
 #include <stdio.h>
 #include <string.h>
@@ -71,11 +73,52 @@ static enum err offer(struct repl_wire *w, const struct sync_record *record)
     return made.error[0] == '\0' ? OK : err_set(ERR_INVALID, "%s", made.error);
 }
 
+/* ---- Reconnecting within a term (5) ---- */
+
+void repl_sync_keep_era(struct repl *r)
+{
+    struct repl_sync *s = r->sync;
+
+    pthread_mutex_lock(&s->lock);
+    s->kept_term = s->stream_term != 0 ? s->commit.term_id : 0;
+    s->is_reconnecting = false;
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* Returns whether the era goes on, which it does only if it was kept for this term. */
+static bool continue_era(struct repl_sync *s, uint64_t term_id)
+{
+    bool continues;
+
+    pthread_mutex_lock(&s->lock);
+    continues = s->kept_term != 0 && s->kept_term == term_id;
+    if (s->kept_term != 0 && !continues) {
+        s->kept_term = 0;
+        repl_sync_set_mode(s);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return continues;
+}
+
+void repl_sync_end_kept_era(struct repl *r)
+{
+    (void)continue_era(r->sync, 0);
+}
+
 /* ---- The handshake ---- */
 
 void repl_sync_link_begin(struct repl *r)
 {
-    r->sync->link = (struct sync_link){0};
+    struct repl_sync *s = r->sync;
+    bool has_tried;
+
+    s->link = (struct sync_link){0};
+    pthread_mutex_lock(&s->lock);
+    has_tried = s->is_reconnecting;
+    s->is_reconnecting = true;
+    pthread_mutex_unlock(&s->lock);
+    if (has_tried)
+        repl_sync_end_kept_era(r);
 }
 
 static struct sync_view view_of(struct repl_sync *s)
@@ -130,7 +173,7 @@ enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history 
     struct sync_view before;
     struct sync_record record;
     struct slice line;
-    bool synchronous;
+    bool synchronous, is_same_era;
 
     if (!master->synchronous && !atomic_load(&s->repl->synchronous) && (master->known || !atomic_load(&s->wanted)))
         return OK;
@@ -144,11 +187,13 @@ enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history 
     if (!repl_text_sync_answer(line, &synchronous, &record))
         return err_set(ERR_PROTOCOL, "REPLCONF SYNC: the master answered '%.*s'", (int)(line.size < SHOWN_MAX ? line.size : SHOWN_MAX),
                        (const char *)line.data);
+    is_same_era = continue_era(s, synchronous ? record.origin + record.term : 0);
     TRY(offer(w, &record));
     TRY(check_announced(s, &before.self));
     if (!synchronous)
         return OK;
-    commit_gate_end_term(s->gate); /* PSYNC may cut or replace the log */
+    if (!is_same_era)
+        commit_gate_end_term(s->gate); /* PSYNC may cut or replace the log */
     s->link = (struct sync_link){.term = record.term, .origin = record.origin, .announced = before.self};
     memcpy(s->link.master, record.members[0].node, sizeof s->link.master);
     return view_of(s).standby ? repl_users_ask(w) : OK;
@@ -160,6 +205,8 @@ static void set_stream_term(struct repl_sync *s, uint64_t term)
 {
     pthread_mutex_lock(&s->lock);
     s->stream_term = term;
+    if (term != 0)
+        s->kept_term = 0;
     s->was_active &= term == 0;
     repl_sync_set_mode(s);
     pthread_mutex_unlock(&s->lock);

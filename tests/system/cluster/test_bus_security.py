@@ -307,7 +307,7 @@ def _() -> None:
             node.options.update(tls_port=free_port(), cluster_port=node.port + 10000,
                                 group_nodes=[f"{n.address}@{n.port + 10000}" for n in group.nodes])
         master, (entry, other) = group.start(), group.replicas()
-        with undisturbed_clients(entry.proxy_port, master):  # a replica closes the clients whose output awaits a commit
+        with undisturbed_clients(entry.proxy_port, other):
             tool("tls", master.address, "on", "--no-save")
         other.restart(kill=True, tls_cluster="yes", tls_replication="yes")
         equal(group.wait_healthy(), master)
