@@ -7,8 +7,13 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { MARK_DIGITS = 10, RANDOM_DIGITS = HISTORY_ID_BYTES - MARK_DIGITS };
+
+/* Before the mark UNSURE, these digits are a Unix time in milliseconds. The 72 bits before them stay random. */
+enum { TIME_DIGITS = 12, TIME_AT = RANDOM_DIGITS - TIME_DIGITS };
+#define TIME_MS_MAX ((INT64_C(1) << (4 * TIME_DIGITS)) - 1)
 
 /* Each mark is the checksum XOR one of these masks; never change them. */
 #define RESTORE UINT64_C(0)
@@ -65,9 +70,26 @@ void restored_mark_loss_accepted(char replid[HISTORY_ID_BYTES + 1])
     mark(replid, LOSS_ACCEPTED);
 }
 
+void restored_mark_unsure_after(char replid[HISTORY_ID_BYTES + 1], msec_t time_ms)
+{
+    char digits[17];
+
+    snprintf(digits, sizeof digits, "%0*" PRIx64, TIME_DIGITS, (uint64_t)(time_ms > 0 && time_ms <= TIME_MS_MAX ? time_ms : 0));
+    memcpy(replid + TIME_AT, digits, TIME_DIGITS);
+    mark(replid, UNSURE);
+}
+
+msec_t restored_sure_until(const char replid[HISTORY_ID_BYTES + 1])
+{
+    char digits[TIME_DIGITS + 1] = "";
+
+    memcpy(digits, replid + TIME_AT, TIME_DIGITS);
+    return is_marked(replid, UNSURE) ? (msec_t)strtoull(digits, NULL, 16) : 0;
+}
+
 void restored_mark_unsure(char replid[HISTORY_ID_BYTES + 1])
 {
-    mark(replid, UNSURE);
+    restored_mark_unsure_after(replid, 0);
 }
 
 bool restored_may_lack_writes(const char replid[HISTORY_ID_BYTES + 1])

@@ -30,6 +30,9 @@ void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1]);
 void restored_mark_loss_accepted(char replid[HISTORY_ID_BYTES + 1]);
 
 void restored_mark_unsure(char replid[HISTORY_ID_BYTES + 1]);
+/* The same for a history that does have the writes until a Unix time. restored_sure_until returns that time, or 0 for any other id. */
+void restored_mark_unsure_after(char replid[HISTORY_ID_BYTES + 1], msec_t time_ms);
+msec_t restored_sure_until(const char replid[HISTORY_ID_BYTES + 1]);
 /* Also true for the marks of lost data. */
 bool restored_may_lack_writes(const char replid[HISTORY_ID_BYTES + 1]);
 

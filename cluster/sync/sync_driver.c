@@ -84,6 +84,7 @@ static const char *on_reset(struct cluster *c)
     if (c->sync->term.reset)
         return NULL;
     action_log(c, LOG_WARNING, "SYNCSET RESET user request accepted.");
+    action_add(c, CLUSTER_SET_RESET);
     term_end(c, "the in-sync set is being reset");
     self_check_overrule(c);
     c->sync->term.reset = true;

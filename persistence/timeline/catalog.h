@@ -31,7 +31,7 @@ struct catalog_history {
     msec_t superseded_ms; /* when another region became active (generations.h); 0: never */
     bool discarded;       /* it belongs to a promotion that the replaced region has survived (discarded.h) */
     /* What the archived frames around its fork show (inherited.h); 0: not known. */
-    msec_t inherited_ms;                   /* the time of the last frame that it has from its parent */
+    msec_t inherited_ms;                   /* it has its parent's writes from before this time */
     msec_t first_frame_ms;                 /* the time of its first own frame */
     const struct catalog_run *archived_by; /* a run of this history or of a successor that has that frame */
     msec_t unmarked_ms;                    /* in a group: the time of a late frame, if it has had no standby since */

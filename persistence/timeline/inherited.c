@@ -11,6 +11,7 @@
 #include "base/num.h"
 #include "engine/set/slot/cause.h"
 #include "persistence/frame.h"
+#include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
 
 enum { SEARCHED_BYTES_MAX = 256 << 20, MARKS_APART_MS_MAX = 1000, LAST_FRAMES_MS = 15000 };
@@ -86,6 +87,8 @@ static enum err forks_read(struct catalog *c, const struct catalog_run *r)
             continue;
         if (catalog_frames(c, r, fork > 0 ? fork - 1 : 0, look_at_fork, &s) == ERR_IO)
             return ERR_IO;
+        if (restored_sure_until(s.history->replid) > s.history->inherited_ms)
+            s.history->inherited_ms = restored_sure_until(s.history->replid);
         s.end = fork;
     }
     return OK;

@@ -142,18 +142,3 @@ bool peer_has_all(int fd)
 
     return ioctl(fd, TIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0;
 }
-
-bool peer_has_unread(int fd)
-{
-    int unread = 0;
-
-    return ioctl(fd, FIONREAD, &unread) == 0 && unread > 0;
-}
-
-int64_t peer_silence_ms(int fd)
-{
-    struct tcp_info info = {0};
-    socklen_t size = sizeof info;
-
-    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_last_ack_recv : 0;
-}

@@ -29,10 +29,4 @@ void peer_discard_input(int fd);
 /* Whether the peer's kernel has acknowledged all that was written. */
 bool peer_has_all(int fd);
 
-/* Whether the kernel holds input that has not been read. */
-bool peer_has_unread(int fd);
-
-/* The time since the peer's kernel last sent an acknowledgement, which a reset is not. It is 0 if the socket does not use TCP. */
-int64_t peer_silence_ms(int fd);
-
 #endif

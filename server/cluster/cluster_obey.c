@@ -304,6 +304,9 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_LOSS_ACCEPTED:
         accept_loss(s);
         break;
+    case CLUSTER_SET_RESET:
+        repl_note_reset(s->repl);
+        break;
     case CLUSTER_PAUSE:
         s->held = false;
         if (a->until_ms != 0)

@@ -32,7 +32,10 @@ static enum err settings_read(void *context, struct config *c)
 {
     struct repl *r = context;
     struct repl_settings *s = &r->settings;
+    struct buf repository = {0};
 
+    atomic_store(&s->archives, config_string(c, "archive-repository", &repository)[0] != '\0');
+    buf_free(&repository);
     atomic_store(&s->timeout_ms, config_int(c, "repl-timeout") * 1000);
     atomic_store(&s->ping_ms, config_int(c, "repl-ping-replica-period") * 1000);
     atomic_store(&s->max_lag_ms, config_int(c, "min-replicas-max-lag") * 1000);
@@ -86,7 +89,7 @@ static void settings_open(struct repl *r)
                                         "min-replicas-max-lag", "replica-priority", "replica-serve-stale-data",
                                         "replica-announced", "repl-copies-max", "repl-copy-files", "repl-copy-hold-seconds",
                                         "repl-apply-threads", "replica-skip-unapplied", "replica-follow-empty-master",
-                                        "cluster-node-timeout", "cluster-replica-no-failover"};
+                                        "cluster-node-timeout", "cluster-replica-no-failover", "archive-repository"};
     struct config *c = node_config(r->node);
 
     (void)settings_read(r, c);
@@ -205,7 +208,7 @@ static enum err history_open(struct repl *r, bool lossless)
         return repl_role_lead(r);
     }
     if (!lossless && wal_tail(r->wal) > 0)
-        e = repl_role_begin_history(r, syncs_every_write(r));
+        e = repl_role_begin_history(r, syncs_every_write(r) ? LAST_WRITES_ALL : 0);
     return e;
 }
 

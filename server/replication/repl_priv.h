@@ -5,6 +5,7 @@
 #define CAIRN_SERVER_REPLICATION_REPL_PRIV_H
 
 #include "server/replication/repl.h"
+#include "server/replication/replica/last_writes.h"
 #include "server/replication/state/repl_state.h"
 #include "server/replication/sync/repl_sync_hooks.h"
 
@@ -25,8 +26,8 @@ struct repl_failover {
 /* Under role.lock: the parts of a change of role without the link. */
 enum err repl_role_follow(struct repl *r) WARN_UNUSED;
 enum err repl_role_lead(struct repl *r) WARN_UNUSED;
-/* Forks the history. Its id tells restores whether the log has every write that was acknowledged so far. */
-enum err repl_role_begin_history(struct repl *r, bool has_all_writes) WARN_UNUSED;
+/* Forks the history. Its id tells restores until when the log has every acknowledged write, as last_writes_until says it. */
+enum err repl_role_begin_history(struct repl *r, msec_t complete_until_ms) WARN_UNUSED;
 void repl_failover_tick(struct repl *r, msec_t now_ms);
 const char *repl_failover_name(const struct repl *r);
 

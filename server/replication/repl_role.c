@@ -55,16 +55,16 @@ enum err repl_role_follow(struct repl *r)
     return OK;
 }
 
-enum err repl_role_begin_history(struct repl *r, bool has_all_writes)
+enum err repl_role_begin_history(struct repl *r, msec_t complete_until_ms)
 {
     char replid[HISTORY_ID_BYTES + 1] = "";
     struct rng rng;
 
-    if (has_all_writes)
+    if (complete_until_ms == LAST_WRITES_ALL)
         return wal_history_fork(r->wal, repl_random());
     rng_seed(&rng, repl_random());
     rng_hex(&rng, replid, HISTORY_ID_BYTES);
-    restored_mark_unsure(replid);
+    restored_mark_unsure_after(replid, complete_until_ms);
     return wal_history_adopt(r->wal, replid);
 }
 
@@ -72,8 +72,9 @@ enum err repl_role_begin_history(struct repl *r, bool has_all_writes)
 enum err repl_role_lead(struct repl *r)
 {
     const bool is_member = !atomic_exchange(&r->role.is_reset, false) && repl_sync_is_on(r);
+    const msec_t complete_until_ms = repl_link_complete_until(r);
 
-    TRY(repl_role_begin_history(r, repl_link_followed_to_end(r) || is_member));
+    TRY(repl_role_begin_history(r, is_member ? LAST_WRITES_ALL : complete_until_ms));
     TRY(repl_copy_lead(r));
     repl_sync_set_role(r, false);
     wal_follow(r->wal, false);
@@ -211,32 +212,14 @@ static enum err reset(struct repl *r)
     return e;
 }
 
-/* A master without a lease may have been replaced. Its archive must not go on as if it had been the master all the time. */
-static enum err mark_reset(struct repl *r)
-{
-    struct commit_view view;
-    enum err e = OK;
-
-    commit_gate_look(node_commit_gate(r->node), &view);
-    pthread_mutex_lock(&r->role.lock);
-    if (node_is_replica(r->node))
-        atomic_store(&r->role.is_reset, true);
-    else if (!view.open)
-        e = repl_role_begin_history(r, false);
-    pthread_mutex_unlock(&r->role.lock);
-    return e;
-}
-
 enum err repl_sync_reset(struct repl *r)
 {
     enum err e;
 
     if (!atomic_load(&r->synchronous))
         return err_set(ERR_INVALID, "synchronous replication is off");
-    if (node_has_bus(r->node)) {
-        TRY(mark_reset(r));
+    if (node_has_bus(r->node))
         return repl_sync_reset_record(r);
-    }
     pthread_mutex_lock(&r->role.lock);
     if ((e = check_may_lead(r)) == OK && (e = reset(r)) == OK && repl_is_failing_over(r))
         failover_end(r);
@@ -285,6 +268,20 @@ void repl_promote(struct repl *r)
     r->link.primary_id[0] = '\0';
     pthread_mutex_unlock(&r->link.lock);
     must(repl_become_primary(r), "becoming a primary");
+}
+
+/* A master without a lease may have been replaced. Its archive must not go on as if it had been the master all the time. */
+void repl_note_reset(struct repl *r)
+{
+    struct commit_view view;
+
+    commit_gate_look(node_commit_gate(r->node), &view);
+    pthread_mutex_lock(&r->role.lock);
+    if (node_is_replica(r->node))
+        atomic_store(&r->role.is_reset, true);
+    else if (!view.open)
+        must(repl_role_begin_history(r, 0), "creating a new replication ID");
+    pthread_mutex_unlock(&r->role.lock);
 }
 
 /* ---- FAILOVER ---- */
@@ -482,6 +479,7 @@ void repl_failover_tick(struct repl *r, msec_t now_ms)
 static enum err take_over(struct repl *r, struct call *c, struct slice replid)
 {
     struct history h;
+    uint64_t next_offset;
     enum err e;
 
     if (!node_is_replica(r->node))
@@ -491,6 +489,8 @@ static enum err take_over(struct repl *r, struct call *c, struct slice replid)
         return reply_error(c, "ERR PSYNC FAILOVER replid must match my replid.");
     if (node_has_bus(r->node) && atomic_load(&r->synchronous))
         return reply_error(c, "ERR PSYNC FAILOVER is not allowed in a synchronous shard. Use CLUSTER FAILOVER instead.");
+    if (num_parse_u64(c->argv[2], &next_offset) && next_offset > 0) /* PSYNC names the first byte that its sender lacks */
+        repl_link_expect_handover(r, next_offset - 1);
     pthread_mutex_lock(&r->role.lock);
     if ((e = check_may_lead(r)) == OK && is_synchronous_pair(r))
         e = repl_pair_take_over(r);

@@ -114,6 +114,23 @@ static void add_log_needed(struct repl *r, struct replica *p, struct buf *chunk)
     p->told_log_needed = needed;
 }
 
+/*
+ * Tells an asynchronous replica that has the whole log that it still does. If it is promoted, a restore can then rely on it until that
+ * time (replica/last_writes.h). A replica passes its master's time on. A standby node has the marks of its holdings instead.
+ */
+static void add_idle_time(struct repl *r, struct replica *p, struct buf *chunk)
+{
+    msec_t time_ms;
+
+    if (!atomic_load(&r->settings.archives) || !p->hears_log_time || p->sync.term != 0 || p->standby || chunk->size > 0)
+        return;
+    time_ms = node_is_replica(r->node) ? wal_origin_time(r->wal) : clock_ms(CLOCK_REALTIME);
+    if (time_ms - p->sent_time_ms < IDLE_MS / 2 || p->sent < wal_tail(r->wal))
+        return;
+    add_message(chunk, SLICE_LITERAL(REPL_LOG_TIME), time_ms);
+    p->sent_time_ms = time_ms;
+}
+
 /* Sends what there is, as far as the replica takes it. Returns the milliseconds after which it needs another look. */
 static int feed(struct repl *r, struct replica *p, struct buf *chunk)
 {
@@ -129,6 +146,8 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
         e = chunk_fill(p, repl_sync_feed_limit(r, p), chunk);
         if (p->sync.term != 0 && p->unsent.size == 0 && (e == OK || e == ERR_NOT_FOUND))
             rest_ms = repl_sync_feed(r, p, chunk);
+        if (e == ERR_NOT_FOUND)
+            add_idle_time(r, p, chunk);
         if (chunk->size > 0) {
             client_push(p->client, buf_slice(chunk));
             atomic_fetch_add_explicit(&r->master->output_bytes, chunk->size, memory_order_relaxed);

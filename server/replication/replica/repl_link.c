@@ -161,8 +161,12 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     }
     words_append(request, words, count);
     TRY(repl_wire_ask(w, request, line));
-    if (slice_starts(*line, "+"))
-        end_handover(r);
+    if (!slice_starts(*line, "+"))
+        return OK;
+    end_handover(r);
+    pthread_mutex_lock(&r->link.lock);
+    last_writes_on_accepted(&r->replica->last_writes);
+    pthread_mutex_unlock(&r->link.lock);
     return OK;
 }
 
@@ -512,16 +516,16 @@ void repl_link_expect_handover(struct repl *r, lsn_t offset)
     pthread_mutex_unlock(&r->link.lock);
 }
 
-bool repl_link_followed_to_end(struct repl *r)
+msec_t repl_link_complete_until(struct repl *r)
 {
     const lsn_t tail = wal_tail(r->wal);
-    bool followed;
+    msec_t until_ms;
 
     pthread_mutex_lock(&r->link.lock);
-    followed = last_writes_are_here(&r->replica->last_writes, tail, clock_steady_ms());
+    until_ms = last_writes_until(&r->replica->last_writes, tail, clock_steady_ms());
     r->replica->last_writes = (struct last_writes){0};
     pthread_mutex_unlock(&r->link.lock);
-    return followed;
+    return until_ms;
 }
 
 void repl_link_wake(struct repl *r)

@@ -55,10 +55,10 @@ void repl_link_halt(struct repl *r);
 /* Halts the link, and then connects to this master unless the host is empty. failover: the next PSYNC makes that server the master. */
 void repl_link_aim(struct repl *r, const char *host, int port, bool failover);
 /*
- * At a promotion, after the link has halted: whether this node has all that its master has acknowledged (last_writes.h). The answer is
- * then reset.
+ * At a promotion, after the link has halted: until when this node has all that its master has acknowledged, as last_writes_until returns
+ * it. The answer is then reset.
  */
-bool repl_link_followed_to_end(struct repl *r);
+msec_t repl_link_complete_until(struct repl *r);
 /* This node has become a master, so the link thread can delete an unfinished full sync. */
 void repl_link_wake(struct repl *r);
 

@@ -8,7 +8,6 @@
  * (4) An ACK tells what is applied and in the log's file; FACK what is on stable storage.
  * (5) A Cairn master puts messages between the frames. They are the only bytes that do not go into the log.
  */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,7 +16,6 @@
 #include "base/num.h"
 #include "base/spool.h"
 #include "server/client/clients.h"
-#include "server/client/peer.h"
 #include "server/pubsub/pubsub.h"
 #include "server/replication/replica/repl_acks.h"
 #include "server/replication/replica/repl_apply.h"
@@ -60,7 +58,8 @@ struct stream {
     size_t scanned;     /* bytes behind in_at that belong to an unfinished MULTI */
     bool in_multi;
     struct repl_acks *acks;
-    msec_t waiting_since_ms; /* for a new command, with all input applied; 0: it is not waiting */
+    lsn_t last_change;  /* the end of the last change of data, as of the last wait for input */
+    msec_t changed_ms;  /* when that was noticed */
 };
 
 /* ---- The bytes ---- */
@@ -361,6 +360,15 @@ static enum err check_room(const struct stream *st, uint64_t received)
                    (unsigned long long)(received >> 20));
 }
 
+static void note_change(struct stream *st)
+{
+    const lsn_t last_change = wal_last_change(st->repl->wal);
+
+    if (last_change != st->last_change || st->changed_ms == 0)
+        st->changed_ms = clock_steady_ms();
+    st->last_change = last_change;
+}
+
 static enum err follow(struct stream *st)
 {
     struct repl_wire *w = st->wire;
@@ -393,44 +401,31 @@ static enum err follow(struct stream *st)
         st->a.ack_now = false;
         had = w->in.size - w->in_at;
         TRY(check_room(st, had));
-        if (had == 0 && st->waiting_since_ms == 0)
-            st->waiting_since_ms = clock_steady_ms();
+        note_change(st);
         e = repl_acks_await_input(st->acks);
-        if (e == ERR_AGAIN)
-            continue;
-        TRY(e);
-        st->waiting_since_ms = 0;
-        client_link_note(st->a.listed, w->in.size - w->in_at - had, w->idle_from_ms);
+        if (e != OK && e != ERR_AGAIN)
+            return e;
+        if (e == OK)
+            client_link_note(st->a.listed, w->in.size - w->in_at - had, w->idle_from_ms);
     }
 }
 
 /* ---- The end ---- */
 
-/* The kernel resets the connection of a killed master if an ACK was unread. */
-static enum stream_ender ender_of(const struct repl_wire *w)
-{
-    if (!repl_link_wanted(w->repl, w->generation))
-        return STREAM_ENDED_BY_REPLICA;
-    if (w->net.failure == NET_CLOSED || strstr(err_text(), strerror(ECONNRESET)) != NULL)
-        return STREAM_ENDED_BY_MASTER;
-    return STREAM_ENDED_BY_FAULT;
-}
-
-static void note_end(const struct stream *st)
+static void note_end(struct stream *st)
 {
     struct repl *r = st->repl;
-    const int fd = st->wire->net.fd;
-    const msec_t now_ms = clock_steady_ms(), written_ms = wal_origin_time(r->wal);
+    const struct repl_wire *w = st->wire;
     const lsn_t tail = wal_tail(r->wal);
-    struct stream_end end = {.by = ender_of(st->wire),
-                             .has_backlog = st->waiting_since_ms == 0 || peer_has_unread(fd),
-                             .waited_ms = now_ms - st->waiting_since_ms,
-                             .write_age_ms = written_ms != 0 ? clock_ms(CLOCK_REALTIME) - written_ms : 0,
-                             .tcp_silence_ms = peer_silence_ms(fd)};
+    struct stream_end end = {.was_closed = w->net.failure == NET_CLOSED && repl_link_wanted(r, w->generation),
+                             .has_backlog = w->in_at < w->in.size,
+                             .heard_ms = wal_origin_time(r->wal)};
 
+    note_change(st);
+    end.quiet_ms = clock_steady_ms() - st->changed_ms;
     pthread_mutex_lock(&r->link.lock);
     end.has_backlog |= tail < r->replica->lag.master_end;
-    last_writes_on_stream_end(&r->replica->last_writes, &end, now_ms);
+    last_writes_on_stream_end(&r->replica->last_writes, &end, clock_steady_ms());
     pthread_mutex_unlock(&r->link.lock);
 }
 

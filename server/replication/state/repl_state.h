@@ -18,7 +18,7 @@ enum { REPL_HOST_MAX = 256 };
 /* The settings, read again when they change. */
 struct repl_settings {
     _Atomic int64_t timeout_ms, ping_ms, min_replicas, max_lag_ms, priority, copies_max, copy_hold_ms, apply_threads;
-    atomic_bool serve_stale, announced, copy_files, skips_unapplied, follows_empty_master;
+    atomic_bool serve_stale, announced, copy_files, skips_unapplied, follows_empty_master, archives;
     _Atomic int64_t node_timeout_ms;
     atomic_bool no_failover; /* cluster-replica-no-failover, where it applies */
 };

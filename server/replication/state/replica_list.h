@@ -72,7 +72,7 @@ struct replica {
     lsn_t from;         /* set before it becomes ONLINE: what it has */
     bool hears_log_end; /* capa_log_end at the time of PSYNC */
     bool hears_log_time, hears_log_needed;
-    msec_t sent_time_ms; /* of the last frame */
+    msec_t sent_time_ms; /* the last REPL_LOG_TIME */
     bool has_begun;
     lsn_t told_log_end, told_log_needed;
     struct wal_reader *reader;

@@ -46,7 +46,7 @@ uint64_t repl_text_keys(struct slice info);
 
 /* A capability of a replica, and the message "REPLCONF cairn-log-end <offset>" that it then gets between frames. That is never logged. */
 #define REPL_LOG_END "cairn-log-end"
-/* Likewise "REPLCONF cairn-log-time <Unix ms>", which gives the time of the frames that follow. */
+/* Likewise "REPLCONF cairn-log-time <Unix ms>", which gives the time of the frames that follow. All earlier writes have been sent. */
 #define REPL_LOG_TIME "cairn-log-time"
 
 /* "REPLCONF cairn-generation <number> standby 0|1", in the handshake of a node that has a region. */

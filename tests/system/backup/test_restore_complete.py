@@ -1,4 +1,5 @@
 """A restore gives what was acknowledged at its moment, or says what it lacks. The masters report the same verdict."""
+import contextlib
 import glob
 import json
 import os
@@ -7,12 +8,14 @@ import shutil
 import subprocess
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 from harness import moving
 from harness.cluster import Cluster
 from harness.cluster_tool import tool
-from harness.group import Group, GroupNode
+from harness.group import UNREACHABLE, Group, GroupNode
 from harness.in_sync import ask, field, wait_field
 from harness.netns import Network
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
@@ -242,6 +245,58 @@ def _() -> None:
     refused(repository, "may not have received", until)
 
 
+@test("a restore to the time after a master was killed under load has every acknowledged write, or is refused")
+def _() -> None:
+    acknowledged, outage = [], []
+
+    def count() -> None:
+        with contextlib.suppress(*UNREACHABLE), old.connect() as c:
+            while True:
+                acknowledged.append(c.must("INCR", "counter"))
+
+    def begin_load() -> None:
+        pool.submit(count)
+        wait_until(lambda: len(acknowledged) > 100, 60, "the master takes writes")
+
+    with ThreadPoolExecutor() as pool, Server() as old, Server() as new:
+        follow(new, old)
+        repository, _ = lose_master(old, new, begin_load, lambda: outage.append(f"--until={now()}"))
+    with Server() as target:
+        restore = repository.start("restore", "--into-empty", f"--port={target.port}", *outage, "latest")
+        errors = restore.communicate()[1]
+        if restore.returncode == 0:
+            true(int(ask(target, "GET", "counter")) >= acknowledged[-1], "the restore has the last write")
+        else:
+            true("may not have received" in errors, errors)
+
+
+@test("a replica that is promoted just after a partition stands in for its idle master until then, and no longer")
+def _() -> None:
+    def received_bytes() -> int:
+        return int(new.info("stats")["total_net_repl_input_bytes"])
+
+    repository = Repository()
+    with Network(2) as net:
+        old, new = net.servers(cluster_enabled="no", archive_repository=repository.path, archive_interval=3600)
+        with old, new, old.namespace.inside():
+            must(new, "REPLICAOF", old.host, old.port)
+            wait_linked(new)
+            repository.backup(old)
+            must(old, "SET", "a", 1)
+            wait_caught_up(new, old)
+            idle, before = now(), received_bytes()
+            wait_until(lambda: received_bytes() > before + 120, 60, "the master sends its time twice")
+            net.partition([old], [new])
+            must(old, "SET", "lost", 1)
+            cut_off = now()
+            old.kill()
+            must(new, "REPLICAOF", "NO", "ONE")
+            must(new, "CONFIG", "SET", "archive-interval", 1)
+            archived(new)
+    equal(keys(repository, f"--until={idle}"), "a")
+    refused(repository, "may not have received", f"--until={cut_off}")
+
+
 @test("a promoted replica does not stand in for a killed master whose connection was reset after a partition")
 def _() -> None:
     def fall_behind() -> None:
@@ -367,6 +422,15 @@ def _() -> None:
         reset_alone(survivor)
         refused(repository, "may not have received", f"--until={moment}")
         equal(keys(repository, "--until=latest"), "new")
+
+
+@test("a reset that is refused does not begin a new history")
+def _() -> None:
+    with Group(witnesses=1) as group:
+        witness, = (node for node in group.nodes if node.witness)
+        before = Path(witness.folder, "log", "history").read_bytes()
+        true("is a witness" in ask(witness, "SYNCSET", "RESET"), "the reset is refused")
+        equal(Path(witness.folder, "log", "history").read_bytes(), before)
 
 
 @test("a group's former master that is reset after its successor was lost counts again, and the successor keeps its own time")

@@ -135,6 +135,7 @@ def _() -> None:
         for key in "ab":
             must(old, "SET", key, 1)
             moments.append(now())
+        must(old, "SET", "b", 1)  # only a later write shows the end of the chain that it lacks nothing of the last moment
         between.resume()
         wait_caught_up(new, old)
         old.kill()

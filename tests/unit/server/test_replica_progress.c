@@ -105,28 +105,35 @@ START_TEST(lag__ends_with_the_last_byte_however_long_that_took)
 }
 END_TEST
 
+enum { HEARD_MS = 777 };
+
 static const struct {
     struct stream_end end;
-    bool has_all;
+    msec_t until_ms;
 } stream_ends[] = {
-    {{.by = STREAM_ENDED_BY_MASTER, .write_age_ms = 5}, true},
-    {{.by = STREAM_ENDED_BY_MASTER, .write_age_ms = 9000, .waited_ms = 9000}, true},
-    {{.by = STREAM_ENDED_BY_MASTER, .write_age_ms = 9000}, false},
-    {{.by = STREAM_ENDED_BY_MASTER, .write_age_ms = -9000}, false},
-    {{.by = STREAM_ENDED_BY_MASTER, .has_backlog = true}, false},
-    {{.by = STREAM_ENDED_BY_MASTER, .waited_ms = 9000, .tcp_silence_ms = 3000}, false},
-    {{.by = STREAM_ENDED_BY_REPLICA, .waited_ms = 500}, true},
-    {{.by = STREAM_ENDED_BY_REPLICA, .waited_ms = 1500}, false},
-    {{.by = STREAM_ENDED_BY_REPLICA, .write_age_ms = 9000}, false},
-    {{.by = STREAM_ENDED_BY_FAULT}, false},
+    {{.was_closed = true, .quiet_ms = 9000, .heard_ms = HEARD_MS}, LAST_WRITES_ALL},
+    {{.was_closed = true, .quiet_ms = 5, .heard_ms = HEARD_MS}, HEARD_MS},
+    {{.was_closed = true, .quiet_ms = 9000, .heard_ms = HEARD_MS, .has_backlog = true}, HEARD_MS},
+    {{.quiet_ms = 9000, .heard_ms = HEARD_MS}, HEARD_MS},
+    {{.quiet_ms = 9000}, 0},
 };
 
-START_TEST(last_writes__are_here_only_if_the_stream_was_current_at_its_end)
+START_TEST(last_writes__are_all_here_only_if_an_idle_master_has_closed_the_stream)
 {
     struct last_writes w = {0};
 
     last_writes_on_stream_end(&w, &stream_ends[_i].end, HOUR_MS);
-    ck_assert(last_writes_are_here(&w, 0, HOUR_MS) == stream_ends[_i].has_all);
+    ck_assert_int_eq(last_writes_until(&w, 0, HOUR_MS), stream_ends[_i].until_ms);
+}
+END_TEST
+
+START_TEST(last_writes__forget_the_time_of_a_log_that_may_be_replaced)
+{
+    struct last_writes w = {0};
+
+    last_writes_on_stream_end(&w, &(struct stream_end){.heard_ms = HEARD_MS}, HOUR_MS);
+    last_writes_on_accepted(&w);
+    ck_assert_int_eq(last_writes_until(&w, 0, HOUR_MS), 0);
 }
 END_TEST
 
@@ -138,16 +145,16 @@ START_TEST(last_writes__stay_certain_only_while_every_attempt_to_connect_fails_a
     last_writes_on_stream_end(&refused, &stream_ends[0].end, now_ms);
     for (int attempt = 0; attempt < 100; attempt++)
         last_writes_on_failed_attempt(&refused, now_ms += 1000);
-    ck_assert(last_writes_are_here(&refused, 0, now_ms));
+    ck_assert_int_eq(last_writes_until(&refused, 0, now_ms), LAST_WRITES_ALL);
 
     answered = refused;
     last_writes_on_input(&answered);
     last_writes_on_failed_attempt(&answered, now_ms);
-    ck_assert(!last_writes_are_here(&answered, 0, now_ms));
+    ck_assert_int_eq(last_writes_until(&answered, 0, now_ms), HEARD_MS);
 
     last_writes_on_failed_attempt(&refused, now_ms += 5000);
     last_writes_on_failed_attempt(&refused, now_ms += 1000);
-    ck_assert(!last_writes_are_here(&refused, 0, now_ms));
+    ck_assert_int_eq(last_writes_until(&refused, 0, now_ms), HEARD_MS);
 }
 END_TEST
 
@@ -163,7 +170,9 @@ int main(void)
     tcase_add_test(c, progress__keeps_no_credit_for_a_later_change);
     tcase_add_test(c, lag__under_load_is_judged_by_time_and_does_not_flicker);
     tcase_add_test(c, lag__ends_with_the_last_byte_however_long_that_took);
-    tcase_add_loop_test(c, last_writes__are_here_only_if_the_stream_was_current_at_its_end, 0, sizeof stream_ends / sizeof *stream_ends);
+    tcase_add_loop_test(c, last_writes__are_all_here_only_if_an_idle_master_has_closed_the_stream, 0,
+                        sizeof stream_ends / sizeof *stream_ends);
+    tcase_add_test(c, last_writes__forget_the_time_of_a_log_that_may_be_replaced);
     tcase_add_test(c, last_writes__stay_certain_only_while_every_attempt_to_connect_fails_at_once);
     return suite_run("replica_progress", c);
 }
