@@ -102,14 +102,28 @@ static void name_nodes(const struct census *c, const struct net_call *calls, siz
     buf_free(&text);
 }
 
+/* The table drops an address at which another node answers, such as one of a restored cluster. The standby copies still have it. */
+static struct net_endpoint last_address_of(const struct census *c, const struct census_node *active)
+{
+    struct net_endpoint e = active->endpoint;
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && e.port == 0; n++) {
+        if (!census_node_is_standby_of(n, active))
+            continue;
+        info_text_copy(e.host, sizeof e.host, info_text_field(census_info(n), "master_host"));
+        e.port = e.host[0] != '\0' ? (uint16_t)info_text_number(census_info(n), "master_port") : 0;
+    }
+    return e;
+}
+
 /* The census gives failed nodes too little time for a distant site, so its answers from there are not used. */
 static enum err watch(const struct admin *a, const struct census *c, struct net_call *first, struct net_call *second, struct activity *out)
 {
     size_t asked = 0, answering = 0;
 
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
-        if (!n->row.is_standby && n->endpoint.port != 0)
-            first[asked++].to = n->endpoint;
+        if (!n->row.is_standby && last_address_of(c, n).port != 0)
+            first[asked++].to = last_address_of(c, n);
     TRY(ask(a, first, asked));
     for (size_t i = 0; i < asked; i++)
         if (may_serve(c, &first[i]))

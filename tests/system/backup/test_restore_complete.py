@@ -165,6 +165,29 @@ def _() -> None:
     equal(keys(repository, "--until=latest"), "new")
 
 
+@test("the old standby of a restored cluster is not promoted unasked, and does not become the latest if it is", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, **options) as r:
+        east, west = r.nodes
+        write(r, "old")
+        repository.backup(east)
+        r.wait_caught_up()
+        east.kill()
+        repository.run("restore", f"--nodes={east.address}", "latest", restored := temporary_folder())
+        east.folder = restored
+        east.start()
+        write(r, "new")
+        wait_archived(r)
+        wait_until(lambda: "noaddr" in ask(west, "CLUSTER", "NODES"), 60, "the standby finds another node at that address")
+        wait_until(lambda: "possible:1" in ask(west, "CLUSTER", "REGION", "PLAN"), 60, "its master seems lost")
+        true("--ignore-active" in tool("promote", west.address, "--yes", status=1), "promote finds the restored cluster")
+        tool("promote", west.address, "--yes", "--ignore-active")
+        r.exchange_roles()
+        wait_archived(r)
+    true("--owner" in (text := repository.run("export", "--until=latest", "latest", temporary_folder() + "/dump.rdb", status=1)), text)
+
+
 @test("a moment between the end of a lost region's archive and the promotion is restored only with --allow-incomplete", seconds=240)
 def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())

@@ -13,6 +13,7 @@
 #include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/timeline/incomplete.h"
 #include "tools/snapshot/timeline/lost_run.h"
+#include "tools/snapshot/timeline/owner_choice.h"
 #include "tools/snapshot/timeline/recent.h"
 
 #include <stdio.h>
@@ -23,6 +24,7 @@ struct planning {
     const struct plan_options *o;
     struct plan *plan;
     const struct catalog *c;
+    struct owner_request request;
     size_t owner;
     size_t entry_owner; /* of the entry that --before names */
     const struct catalog_backup *backup;
@@ -30,130 +32,7 @@ struct planning {
     struct lacks lacks; /* of the last verdict */
 };
 
-/* ---- The owner ---- */
-
-/* The backup of a server that was never written to, taken only to create the repository, is not what anybody means by "latest". */
-static bool has_data(const struct catalog *c, size_t owner)
-{
-    const struct catalog_backup *b = c->owners[owner].newest;
-
-    return b != NULL && (b->manifest.cluster || b->manifest.nodes[0].position > 0 || catalog_archives(c, owner));
-}
-
-static enum err owner_choose(struct planning *p)
-{
-    const struct catalog *c = p->c;
-    size_t with_backups = 0, with_data = 0, last_with_data = CATALOG_NONE;
-
-    if (p->plan->until.before_entry) {
-        p->owner = p->entry_owner;
-        return OK;
-    }
-    for (size_t i = 0; i < c->owner_count; i++)
-        if (c->owners[i].newest != NULL && c->owners[i].origin != CATALOG_DISCARDED) {
-            p->owner = i;
-            with_backups++;
-            with_data += has_data(c, i);
-            last_with_data = has_data(c, i) ? i : last_with_data;
-        }
-    if (with_backups == 0) {
-        TRY(catalog_check_whole(c));
-        return err_set(ERR_NOT_FOUND, "%s holds no backup", c->stored.path);
-    }
-    if (with_backups == 1)
-        return OK;
-    p->owner = CATALOG_NONE;
-    if (p->o->target != NULL)
-        TRY(owners_of_node(c, p->o->target, &p->owner));
-    if (p->owner != CATALOG_NONE && c->owners[p->owner].newest != NULL)
-        return OK;
-    p->owner = last_with_data;
-    if (with_data == 1)
-        return OK;
-    owners_print_choices(c);
-    return err_set(ERR_INVALID, "the repository holds backups of %zu servers or clusters: choose one with --owner, or name a backup",
-                   with_backups);
-}
-
-struct frame_search {
-    msec_t after_ms, found_ms;
-};
-
-static bool until_later_frame(void *context, const struct frame *f)
-{
-    struct frame_search *s = context;
-
-    if (f->head.time_ms > s->after_ms && f->head.time_ms < s->found_ms)
-        s->found_ms = f->head.time_ms;
-    return f->head.time_ms <= s->after_ms;
-}
-
-/* A discarded promotion was no mere test while the other region was down. A running master with a standby logs a mark every second. */
-static enum err discarded_check(const struct planning *p, const struct catalog_owner *other)
-{
-    enum { SILENCE_MS_MAX = 2000 };
-    struct frame_search s = {.after_ms = other->started_ms, .found_ms = INT64_MAX};
-    const struct catalog *c = p->c;
-
-    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
-        lsn_t from;
-
-        if (c->histories[r->history].owner != p->owner || r->run.reached_ms <= s.after_ms || r->run.begun_ms >= s.found_ms)
-            continue;
-        TRY(catalog_position_at(c, r, s.after_ms, &from));
-        TRY(catalog_frames(c, r, from, until_later_frame, &s));
-    }
-    if (s.found_ms <= p->plan->until.time_ms || s.found_ms - s.after_ms <= SILENCE_MS_MAX)
-        return OK;
-    owners_print_choices(c);
-    return err_set(ERR_INVALID, "%s was down at that time, and the promoted region %s served instead: choose one with --owner",
-                   c->owners[p->owner].id, other->id);
-}
-
-/*
- * Another server may have gone on from the same data. A restored copy is known to be a mere copy if the original was seen after its start;
- * otherwise it may have replaced the original. Of two that ran side by side after a promotion, either may be the real one,
- * unless the promoted one has never been written to.
- */
-static enum err rivals_check(const struct planning *p)
-{
-    const struct catalog_owner *own = &p->c->owners[p->owner];
-
-    for (size_t i = 0; i < p->c->owner_count && p->o->owner == NULL; i++) {
-        const struct catalog_owner *other = &p->c->owners[i];
-
-        if (i == p->owner || other->origin == CATALOG_ORIGINAL || other->from != p->owner || other->started_ms > p->plan->until.time_ms ||
-            (other->origin == CATALOG_RESTORED ? own->seen_ms > other->started_ms : !other->wrote))
-            continue;
-        if (other->origin == CATALOG_DISCARDED && p->o->ignored_generation == 0 && p->plan->until.time_ms != INT64_MAX)
-            TRY(discarded_check(p, other));
-        if (other->origin == CATALOG_DISCARDED || (p->plan->until.position != UINT64_MAX && other->origin == CATALOG_RESTORED))
-            continue;
-        owners_print_choices(p->c);
-        return err_set(ERR_INVALID, "two histories continue from that data, %s and %s: choose one with --owner", own->id,
-                       other->id);
-    }
-    return OK;
-}
-
-/* The latest data is in doubt if the region that does not count has outlived the one that does. */
-static enum err regions_check(const struct planning *p)
-{
-    const struct catalog *c = p->c;
-
-    if (!p->o->allow_incomplete && generations_check_undisputed(c, p->owner) != OK) {
-        fprintf(stderr, "--ignore-generation %" PRIu64 " restores the replaced region, and --allow-incomplete the promoted one\n",
-                generations_newest(c, p->owner));
-        return ERR_INVALID;
-    }
-    for (size_t i = 0; i < c->owner_count && p->o->owner == NULL && p->o->ignored_generation == 0; i++)
-        if (c->owners[i].origin == CATALOG_DISCARDED && c->owners[i].from == p->owner &&
-            generations_outlives(c, p->owner, c->owners[i].seen_ms, c->owners[p->owner].seen_ms)) {
-            owners_print_choices(c);
-            return err_set(ERR_INVALID, "a promoted region has outlived the region that removed it: choose one with --owner");
-        }
-    return OK;
-}
+/* ---- The backup ---- */
 
 /* Both regions have acknowledged writes then, and only those of the promoted one are restored. */
 static void warn_of_replaced_region(const struct planning *p)
@@ -170,8 +49,6 @@ static void warn_of_replaced_region(const struct planning *p)
             return;
         }
 }
-
-/* ---- The backup ---- */
 
 /* A damaged backup may be a newer one of the same owner, and backups of other shards may be what is wanted. */
 static enum err latest_check(const struct planning *p)
@@ -201,8 +78,10 @@ static enum err backup_choose(struct planning *p)
     if (p->o->owner != NULL)
         TRY(owners_find(c, p->o->owner, &p->owner));
     if (strcmp(p->o->name, "latest") == 0) {
-        if (p->o->owner == NULL)
-            TRY(owner_choose(p));
+        if (p->o->owner == NULL && p->plan->until.before_entry)
+            p->owner = p->entry_owner;
+        else if (p->o->owner == NULL)
+            TRY(owner_choice_make(&p->request, &p->owner));
         p->backup = sources_backup_before(c, p->owner, &p->plan->until, node);
         if (p->backup != NULL)
             return latest_check(p);
@@ -506,9 +385,10 @@ static enum err choose(struct planning *p)
 {
     enum err e;
 
+    p->request = (struct owner_request){.catalog = p->c, .options = p->o, .until = &p->plan->until};
     TRY(backup_choose(p));
     if (p->plan->until.wanted ? p->plan->until.time_ms == INT64_MAX : strcmp(p->o->name, "latest") == 0)
-        TRY(regions_check(p));
+        TRY(owner_choice_check_regions(&p->request, p->owner));
     warn_of_replaced_region(p);
     p->plan->backup = &p->backup->manifest;
     p->plan->owner = p->owner;
@@ -522,7 +402,7 @@ static enum err choose(struct planning *p)
         (e = lost_run_check(p->repository, p->c, p->owner)) != OK)
         return err_context(e, "name a time that \"cairn-snapshot list\" shows");
     TRY(entry_check(p));
-    TRY(rivals_check(p));
+    TRY(owner_choice_check_rivals(&p->request, p->owner));
     p->judge = judge_new(p->c, p->owner);
     e = moment_find(p);
     judge_free(p->judge);

@@ -1,0 +1,136 @@
+/*
+ * owner_choice.c - see owner_choice.h.
+ */
+#include "tools/snapshot/timeline/owner_choice.h"
+
+#include "persistence/frame.h"
+#include "persistence/timeline/generations.h"
+
+#include <stdio.h>
+
+/* The backup of a server that was never written to, taken only to create the repository, is not what anybody means by "latest". */
+static bool has_data(const struct catalog *c, size_t owner)
+{
+    const struct catalog_backup *b = c->owners[owner].newest;
+
+    return b != NULL && (b->manifest.cluster || b->manifest.nodes[0].position > 0 || catalog_archives(c, owner));
+}
+
+enum err owner_choice_make(const struct owner_request *q, size_t *out)
+{
+    const struct catalog *c = q->catalog;
+    size_t with_backups = 0, with_data = 0, last_with_data = CATALOG_NONE;
+
+    for (size_t i = 0; i < c->owner_count; i++)
+        if (c->owners[i].newest != NULL && c->owners[i].origin != CATALOG_DISCARDED) {
+            *out = i;
+            with_backups++;
+            with_data += has_data(c, i);
+            last_with_data = has_data(c, i) ? i : last_with_data;
+        }
+    if (with_backups == 0) {
+        TRY(catalog_check_whole(c));
+        return err_set(ERR_NOT_FOUND, "%s holds no backup", c->stored.path);
+    }
+    if (with_backups == 1)
+        return OK;
+    *out = CATALOG_NONE;
+    if (q->options->target != NULL)
+        TRY(owners_of_node(c, q->options->target, out));
+    if (*out != CATALOG_NONE && c->owners[*out].newest != NULL)
+        return OK;
+    *out = last_with_data;
+    if (with_data == 1)
+        return OK;
+    owners_print_choices(c);
+    return err_set(ERR_INVALID, "the repository holds backups of %zu servers or clusters: choose one with --owner, or name a backup",
+                   with_backups);
+}
+
+struct frame_search {
+    msec_t after_ms, found_ms;
+};
+
+static bool until_later_frame(void *context, const struct frame *f)
+{
+    struct frame_search *s = context;
+
+    if (f->head.time_ms > s->after_ms && f->head.time_ms < s->found_ms)
+        s->found_ms = f->head.time_ms;
+    return f->head.time_ms <= s->after_ms;
+}
+
+/* A discarded promotion was no mere test while the other region was down. A running master with a standby logs a mark every second. */
+static enum err discarded_check(const struct owner_request *q, size_t owner, const struct catalog_owner *other)
+{
+    enum { SILENCE_MS_MAX = 2000 };
+    struct frame_search s = {.after_ms = other->started_ms, .found_ms = INT64_MAX};
+    const struct catalog *c = q->catalog;
+
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        lsn_t from;
+
+        if (c->histories[r->history].owner != owner || r->run.reached_ms <= s.after_ms || r->run.begun_ms >= s.found_ms)
+            continue;
+        TRY(catalog_position_at(c, r, s.after_ms, &from));
+        TRY(catalog_frames(c, r, from, until_later_frame, &s));
+    }
+    if (s.found_ms <= q->until->time_ms || s.found_ms - s.after_ms <= SILENCE_MS_MAX)
+        return OK;
+    owners_print_choices(c);
+    return err_set(ERR_INVALID, "%s was down at that time, and the promoted region %s served instead: choose one with --owner",
+                   c->owners[owner].id, other->id);
+}
+
+/* A standby that is promoted after a restored copy has taken writes may be a leftover of the disaster, so it does not count. */
+static bool has_outlived_start(const struct catalog *c, size_t owner, const struct catalog_owner *copy)
+{
+    if (!copy->wrote)
+        return c->owners[owner].seen_ms > copy->started_ms;
+    for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++)
+        if (h->owner == owner && h->seen_ms > copy->started_ms && (h->generation.number <= 1 || h->generation.since_ms <= copy->started_ms))
+            return true;
+    return false;
+}
+
+/*
+ * A restored copy is known to be a mere copy if the original was seen after its start; otherwise it may have replaced the original. Of two
+ * that ran side by side after a promotion, either may be the real one, unless the promoted one has never been written to.
+ */
+enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
+{
+    const struct catalog_owner *own = &q->catalog->owners[owner];
+
+    for (size_t i = 0; i < q->catalog->owner_count && q->options->owner == NULL; i++) {
+        const struct catalog_owner *other = &q->catalog->owners[i];
+
+        if (i == owner || other->origin == CATALOG_ORIGINAL || other->from != owner || other->started_ms > q->until->time_ms ||
+            (other->origin == CATALOG_RESTORED ? has_outlived_start(q->catalog, owner, other) : !other->wrote))
+            continue;
+        if (other->origin == CATALOG_DISCARDED && q->options->ignored_generation == 0 && q->until->time_ms != INT64_MAX)
+            TRY(discarded_check(q, owner, other));
+        if (other->origin == CATALOG_DISCARDED || (q->until->position != UINT64_MAX && other->origin == CATALOG_RESTORED))
+            continue;
+        owners_print_choices(q->catalog);
+        return err_set(ERR_INVALID, "two histories continue from that data, %s and %s: choose one with --owner", own->id, other->id);
+    }
+    return OK;
+}
+
+enum err owner_choice_check_regions(const struct owner_request *q, size_t owner)
+{
+    const struct catalog *c = q->catalog;
+
+    if (!q->options->allow_incomplete && generations_check_undisputed(c, owner) != OK) {
+        fprintf(stderr, "--ignore-generation %" PRIu64 " restores the replaced region, and --allow-incomplete the promoted one\n",
+                generations_newest(c, owner));
+        return ERR_INVALID;
+    }
+    for (size_t i = 0; i < c->owner_count && q->options->owner == NULL && q->options->ignored_generation == 0; i++)
+        if (c->owners[i].origin == CATALOG_DISCARDED && c->owners[i].from == owner &&
+            generations_outlives(c, owner, c->owners[i].seen_ms, c->owners[owner].seen_ms)) {
+            owners_print_choices(c);
+            return err_set(ERR_INVALID, "a promoted region has outlived the region that removed it: choose one with --owner");
+        }
+    return OK;
+}
