@@ -43,6 +43,7 @@ room(cluster
         identity/admission.c
         identity/identity_conf.c
         identity/self_check.c
+        identity/successor.c
         identity/witness_recovery.c
         ownership/arrival.c
         ownership/claim.c

@@ -17,6 +17,7 @@
 #include "cluster/failover/resign.h"
 #include "cluster/failover/standing.h"
 #include "cluster/identity/self_check.h"
+#include "cluster/identity/successor.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/region/standby.h"
@@ -227,6 +228,13 @@ static uint64_t offset_of(const struct node *n)
     return node_is_standby(n) && n->repl_offset == 0 ? n->identity.note.log_end : n->repl_offset;
 }
 
+/* The nodes.conf of a master that was rolled back may be older than a replica's attachment, and gossip does not name a replica's master. */
+static bool may_be_forgotten_replica(const struct cluster *c, const struct node *n)
+{
+    return c->identity->is_rolled_back && !is_up(n) && n->master == NULL && n->slot_count == 0 &&
+           !node_is(n, NODE_HANDSHAKE | NODE_NOADDR | NODE_STANDBY);
+}
+
 static struct survey survey_replicas(const struct cluster *c, bool of_standby, uint64_t offset)
 {
     struct survey all = {0};
@@ -234,7 +242,7 @@ static struct survey survey_replicas(const struct cluster *c, bool of_standby, u
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (of_standby ? !standby_is_copy(c, n) : !is_my_replica(c, n))
+        if (of_standby ? !standby_is_copy(c, n) : !is_my_replica(c, n) && !may_be_forgotten_replica(c, n))
             continue;
         all.down += !is_up(n);
         all.unreported += is_up(n) && offset_of(n) == 0;
@@ -317,7 +325,7 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
         if (!sync_is_active(c))
             settle_loss(c);
     } else if (!identity_may_act(c)) {
-        ask(c, self_check_successor(c), CODEC_MFLAG_FORCE_ACK, "has lost the end of its log, which that replica has");
+        ask(c, successor_to_ask(c), CODEC_MFLAG_FORCE_ACK, "has lost the end of its log, which that replica has");
     } else if (node_is_voter(c->myself) && (s->leaving || (cluster_is_damaged(c) && (node_sickness(c->myself) & HEALTH_STALLED) == 0))) {
         if (c->failover->manual.end != 0)
             s->ask_at = c->now + (s->leaving ? 0 : AFTER_FAILURE_MS);

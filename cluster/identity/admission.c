@@ -66,7 +66,10 @@ static bool outranks(const struct identity_note *a, const struct identity_note *
     return has_flag(a, IDENTITY_CHECKED) != has_flag(b, IDENTITY_CHECKED) ? has_flag(a, IDENTITY_CHECKED) : a->run > b->run;
 }
 
-/* Whether a master would give up its role, its epoch or slots by this header. Only its replicas may show that it is a master. */
+/*
+ * Whether this header would take the role, the epoch or slots from a node that is known as a master. A node whose slots are not known here
+ * counts as a master if it claims to follow one of its own replicas.
+ */
 static bool contradicts_map(const struct cluster *c, const struct node *n, const struct codec_header *h)
 {
     const struct node *master = h->master[0] != '\0' ? node_find(c, h->master) : NULL;

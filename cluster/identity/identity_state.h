@@ -43,6 +43,7 @@ struct identity_state {
     bool is_checking;
     bool began_alone; /* it knew no peer at its start, but its directory may be older than its membership */
     bool is_rolled_back, has_accepted_rollback;
+    bool was_overtaken;                        /* it learned of the later state while it was running, so a clone may have served */
     struct watermark found;                    /* of the directory, when the check began */
     uint64_t histories[CLUSTER_HISTORIES_MAX]; /* that ended with the log then */
     uint64_t version_heard;                    /* the greatest that a peer remembers of this node */
@@ -74,6 +75,12 @@ static inline bool identity_may_act(const struct cluster *c)
 static inline bool identity_may_be_clone(const struct cluster *c)
 {
     return c->identity->is_rolled_back && c->identity->is_checking;
+}
+
+/* Whether n, which may be NULL, has admitted this process. */
+static inline bool identity_has_admitted(const struct cluster *c, const struct node *n)
+{
+    return n != NULL && (n == c->myself || (n->identity.answered_at != 0 && n->identity.verdict == IDENTITY_ADMITTED));
 }
 
 /* Whether n is known to exchange identity notes, also before it has been heard since the start. */

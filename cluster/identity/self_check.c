@@ -23,6 +23,7 @@
 #include "cluster/failover/failover_state.h"
 #include "cluster/failover/stepdown.h"
 #include "cluster/group/group_step.h"
+#include "cluster/identity/successor.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/region/region.h"
@@ -30,10 +31,8 @@
 #include "cluster/sync/term.h"
 
 enum {
-    SILENCE_MS = 2000,      /* how long the check waits for a silent address or node */
-    HANDOVER_ASK_MS = 5000, /* how long a replica is asked to take over */
-    HANDOVER_END_MS = 5000, /* the replica then gives up its last attempt */
-    STRANGERS_MS = 300,     /* a running node dials a peer whose link has closed at every tick */
+    SILENCE_MS = 2000,  /* how long the check waits for a silent address or node */
+    STRANGERS_MS = 300, /* a running node dials a peer whose link has closed at every tick */
     VERSIONS_PER_MS = 1 << 10,
 };
 
@@ -166,7 +165,7 @@ static void confirm(struct cluster *c)
     if (c->conf_version < by_clock)
         c->conf_version = by_clock;
     c->is_confirmed = true;
-    s->is_rolled_back = false;
+    s->is_rolled_back = s->was_overtaken = false;
     cluster_changed_durable(c);
     cluster_map_changed(c);
     if (s->found.version != 0 && !cluster_is_large(c))
@@ -227,16 +226,10 @@ void self_check_readmit(struct cluster *c)
 
 /* ---- An old copy of this node (rule 7) ---- */
 
-static bool may_lack_log(const struct cluster *c)
-{
-    return c->identity->is_checking && node_is_voter(c->myself) && !c->failover->stepdown.lost &&
-           !identity_has_bug(c, IDENTITY_BUG_REPLICA_IGNORED);
-}
-
 /* A master syncs what it commits, so no power cut explains a log that ends before that. */
 static bool lacks_own_commit(const struct cluster *c, const struct sync_commit *commit)
 {
-    return may_lack_log(c) && sync_is_on(c) && sync_is_last_master(c) && sync_is_member(c) &&
+    return successor_is_possible(c) && sync_is_on(c) && sync_is_last_master(c) && sync_is_member(c) &&
            commit->term_id == c->sync->own->record.origin + c->sync->own->record.term && commit->position > c->identity->found.log_position;
 }
 
@@ -251,6 +244,7 @@ void self_check_compare(struct cluster *c, const char *peer, const struct identi
     if (!(watermark_is_behind(&own, remembered) || lacks_own_commit(c, &note->commit)) ||
         identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
         return;
+    s->was_overtaken |= c->is_confirmed;
     if (c->is_confirmed)
         begin_check(c);
     if (remembered->version > own.version)
@@ -269,10 +263,16 @@ void self_check_compare(struct cluster *c, const char *peer, const struct identi
     tell_driver(c);
 }
 
-/* At another address, the original may only be restarting, and it may have the only current data. The shard may be synchronous by now. */
+/*
+ * If the later state arose on another machine, that machine may only be restarting, and may have the only current data. The shard may also
+ * be synchronous by now.
+ */
 bool self_check_may_accept_loss(const struct cluster *c)
 {
-    return identity_may_act(c) && (!c->identity->is_rolled_back || c->identity->probe.found_myself) && !witness_recovery_expects_records(c);
+    const struct identity_state *s = c->identity;
+    const bool may_have_rival = s->is_rolled_back && (!s->probe.found_myself || s->was_overtaken);
+
+    return identity_may_act(c) && !may_have_rival && !witness_recovery_expects_records(c);
 }
 
 static bool has_caught_up(const struct cluster *c)
@@ -280,116 +280,6 @@ static bool has_caught_up(const struct cluster *c)
     if (!node_is_master(c->myself))
         return c->repl_link_up && c->repl_whole;
     return !node_is_voter(c->myself) || (!c->failover->stepdown.lost && sync_is_electable(c, c->myself));
-}
-
-/* ---- A replica that has more of the log (rule 8) ---- */
-
-static bool is_ahead(const struct cluster *c, const struct node *n)
-{
-    const struct identity_state *s = c->identity;
-    const struct identity_note *note = &n->identity.note;
-
-    if (!node_is_active_replica(n, c->myself) || c->now - n->data_received > c->config.node_timeout_ms || !sync_is_electable(c, n))
-        return false;
-    for (unsigned i = 0; i < CLUSTER_HISTORIES_MAX && note->history != 0; i++)
-        if (s->histories[i] == note->history)
-            return note->log_end > s->found.log_position;
-    return false;
-}
-
-/* The replica that is furthest ahead, unless the time for a handover ended more than `extra_ms` ago. */
-static struct node *best_successor(const struct cluster *c, msec_t extra_ms)
-{
-    const struct identity_state *s = c->identity;
-    struct node *best = NULL;
-
-    if (!may_lack_log(c) || (s->handover_at != 0 && c->now - s->handover_at > HANDOVER_ASK_MS + extra_ms))
-        return NULL;
-    for (size_t i = 1; i < c->node_count; i++)
-        if (is_ahead(c, c->nodes[i]) && (best == NULL || c->nodes[i]->identity.note.log_end > best->identity.note.log_end))
-            best = c->nodes[i];
-    return best;
-}
-
-static bool has_admitted(const struct cluster *c, const struct node *n)
-{
-    return n != NULL && (n == c->myself || (n->identity.answered_at != 0 && n->identity.verdict == IDENTITY_ADMITTED));
-}
-
-/* What a member has not synced was never committed. The watermark of an unconfirmed one stands still, and so does not tell. */
-static bool has_synced_gap(const struct node *n, const struct log_gap *gap)
-{
-    const struct identity_note *note = &n->identity.note;
-
-    return (note->history & EPOCH_MAX) == gap->history &&
-           ((note->flags & IDENTITY_CONFIRMED) != 0 ? note->own.log_position : note->log_end) > gap->start;
-}
-
-/* A member that has the missing writes, or has not answered since the start; NULL if there is none. */
-static const struct node *holder_of_gap(const struct cluster *c)
-{
-    for (size_t i = 1; i < c->node_count; i++) {
-        const struct node *n = c->nodes[i];
-
-        if (sync_is_electable(c, n) && !node_is(n, NODE_NOADDR) && (!has_admitted(c, n) || has_synced_gap(n, &c->identity->gap)))
-            return n;
-    }
-    return NULL;
-}
-
-/* The gap is saved, because the member may be down after this node's next start, and expiries may have made the log longer by then. */
-static void review_gap(struct cluster *c)
-{
-    struct identity_state *s = c->identity;
-    const bool applies = may_lack_log(c) && sync_is_on(c) && sync_is_member(c) && !identity_has_bug(c, IDENTITY_BUG_GAP_IGNORED);
-    const struct node *holder;
-
-    for (size_t i = 1; i < c->node_count && applies && s->gap.history == 0; i++) {
-        const struct log_gap gap = {c->nodes[i]->identity.note.history & EPOCH_MAX, s->found.log_position};
-
-        if (is_ahead(c, c->nodes[i]) && has_synced_gap(c->nodes[i], &gap)) {
-            s->gap = gap;
-            cluster_changed_durable(c);
-        }
-    }
-    if (s->gap.history == 0)
-        return;
-    holder = applies ? holder_of_gap(c) : NULL;
-    if (holder == NULL) {
-        s->gap = (struct log_gap){0};
-        cluster_changed_durable(c);
-    } else if (!s->has_logged_gap && c->now - s->began > HANDOVER_ASK_MS) {
-        s->has_logged_gap = true;
-        action_log(c, LOG_WARNING,
-                   "node_awaits_replica: this master's log ends at offset %llu, and node %s may have acknowledged writes beyond that. The "
-                   "shard waits until a replica has taken over. If that node is gone for good, send SYNCSET RESET to give those writes up",
-                   (unsigned long long)s->gap.start, holder->id);
-    }
-}
-
-/* Any member has every committed write, so another one may succeed where the first has failed. */
-static struct node *member_in_turn(const struct cluster *c)
-{
-    const struct sync_record *record = &c->sync->own->record;
-    const uint64_t turn = (uint64_t)(c->now - c->identity->handover_at) / HANDOVER_ASK_MS;
-
-    for (unsigned i = 0; i < record->member_count; i++) {
-        struct node *n = node_find(c, record->members[(turn + i) % record->member_count].node);
-
-        if (n != NULL && node_is_active_replica(n, c->myself) && n->identity.note.history != 0 && !node_is(n, NODE_PFAIL | NODE_FAIL))
-            return n;
-    }
-    return NULL;
-}
-
-struct node *self_check_successor(const struct cluster *c)
-{
-    struct node *best;
-
-    if (c->identity->handover_at == 0 || term_is_yielding(c))
-        return NULL;
-    best = best_successor(c, 0);
-    return best == NULL && c->identity->gap.history != 0 && sync_is_on(c) ? member_in_turn(c) : best;
 }
 
 /* ---- The answers of the peers ---- */
@@ -424,8 +314,8 @@ static struct tally tally_of(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        t.absent_members += !has_admitted(c, n) && is_partner(c, n) && !node_is(n, NODE_NOADDR);
-        if (has_admitted(c, n)) {
+        t.absent_members += !identity_has_admitted(c, n) && is_partner(c, n) && !node_is(n, NODE_NOADDR);
+        if (identity_has_admitted(c, n)) {
             t.replicas += node_is_active_replica(n, c->myself);
             t.admitted += !node_is(n, NODE_PFAIL | NODE_FAIL);
             t.voters += node_is_voter(n);
@@ -449,7 +339,7 @@ static bool has_quorum(const struct cluster *c, const struct tally *t)
     if (c->identity->began_alone && t->admitted == 0) /* confirmation would erase the evidence */
         return false;
     for (unsigned i = 0; record != NULL && i < record->witness_count; i++)
-        witnesses += has_admitted(c, node_find(c, record->witnesses[i]));
+        witnesses += identity_has_admitted(c, node_find(c, record->witnesses[i]));
     if (record != NULL && 2 * witnesses > record->witness_count)
         return true;
     return node_voters(c) == 0 || (!cluster_is_group(c) && t->voters >= node_quorum(c));
@@ -487,10 +377,9 @@ static void review(struct cluster *c)
 {
     struct identity_state *s = c->identity;
     const struct tally t = tally_of(c);
-    bool has_successor, has_waited;
+    const bool has_successor = successor_review(c);
+    bool has_waited;
 
-    review_gap(c);
-    has_successor = s->gap.history != 0 || best_successor(c, HANDOVER_END_MS) != NULL;
     if (s->quorum_at == 0 && s->probe.link == CLUSTER_LINK_NONE && has_quorum(c, &t))
         s->quorum_at = c->now;
     has_waited = s->quorum_at != 0 && c->now - s->quorum_at >= SILENCE_MS;
@@ -603,7 +492,10 @@ bool self_check_takes_event(struct cluster *c, const struct cluster_event *event
     return true;
 }
 
-/* Rule 5. What a master logs before it serves must not make its log look longer at the next start. */
+/*
+ * Rule 5. A master logs expiries and marks while it waits, which could hide a rollback at its next start. So nodes.conf keeps the end of
+ * the log that it has found, until it serves or is confirmed.
+ */
 static void keep_found(struct cluster *c, bool is_start)
 {
     struct identity_state *s = c->identity;

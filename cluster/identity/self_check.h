@@ -30,9 +30,6 @@ bool self_check_is_misplaced(const struct cluster *c);
 /* False while a peer that cannot tell processes apart must not hear of this one. */
 bool self_check_may_dial(const struct cluster *c, const struct node *n);
 
-/* The replica that this master should ask to take over now, because its own log is too short; or NULL. */
-struct node *self_check_successor(const struct cluster *c);
-
 /* Whether a master may give up lost data without an operator, if no replica has more. */
 bool self_check_may_accept_loss(const struct cluster *c);
 

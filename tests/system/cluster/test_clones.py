@@ -48,10 +48,23 @@ def roll_back(node: Server, snapshot: str) -> None:
     shutil.copytree(snapshot, node.folder)
 
 
+def saved_by(peer: Server, pattern: str) -> int:
+    saved = Path(peer.folder, "nodes.conf.peers")
+    return max(map(int, re.findall(pattern, saved.read_text() if saved.exists() else "")), default=0)
+
+
 def saved_position(peer: Server, node: Server) -> int:
     """How far the peer has saved that the node's log has come."""
-    saved = Path(peer.folder, "nodes.conf.peers")
-    return max(map(int, re.findall(rf"{field(node, 'node_id')}-\d+-(\d+)", saved.read_text() if saved.exists() else "")), default=0)
+    return saved_by(peer, rf"{field(node, 'node_id')}-\d+-(\d+)")
+
+
+def saved_version(peer: Server, node: Server) -> int:
+    """The version of the node's nodes.conf that the peer has saved."""
+    return saved_by(peer, rf"{field(node, 'node_id')}\S* (\d+)")
+
+
+def version_in(folder: str) -> int:
+    return int(re.findall(r"confVersion (\d+)", Path(folder, "nodes.conf").read_text())[0])
 
 
 def serving_master(nodes: list[Any]) -> Any:
@@ -239,10 +252,8 @@ def rollback_known_to_witness() -> None:
         wait_field(master, "sync_state", "on")
         snapshot = snapshot_of(master)
         must(master, "SET", "key", "acknowledged")
-        name, end = field(master, "node_id"), int(field(master, "master_repl_offset"))
-        saved = Path(witness.folder, "nodes.conf.peers")
-        wait_until(lambda: saved.exists() and any(int(at) >= end for at in re.findall(rf"{name}-\d+-(\d+)", saved.read_text())), 60,
-                   "the witness has saved the master's position")
+        end = int(field(master, "master_repl_offset"))
+        wait_until(lambda: saved_position(witness, master) >= end, 60, "the witness has saved the master's position")
         for node in reversed(nodes):
             node.kill()
         roll_back(master, snapshot)
@@ -280,6 +291,32 @@ def rollback_to_before_joining() -> None:
         expect_forgotten_replicas_survive(has_slots)
 
 
+@test("a master that is rolled back to before its replica was attached waits for that node while it is down")
+def rollback_to_before_attaching() -> None:
+    if subject_is_redis():
+        skip("Redis does not notice copies of a node")
+    with Server(cluster=True) as master, Server(cluster=True) as other, Server(cluster=True) as replica:
+        must(master, "CLUSTER", "ADDSLOTSRANGE", 1, 16383)
+        must(other, "CLUSTER", "ADDSLOTS", 0)
+        for node in (other, replica):
+            must(master, "CLUSTER", "MEET", "127.0.0.1", node.port)
+        wait_until(lambda: all("cluster_state:ok" in ask(node, "CLUSTER", "INFO") for node in (master, other, replica)), 60, "they agree")
+        must(master, "CLUSTER", "SAVECONFIG")
+        snapshot = snapshot_of(master)
+        must(replica, "CLUSTER", "REPLICATE", field(master, "node_id"))
+        must(master, "SET", "key", "acknowledged")
+        wait_for_replicas([master, replica])
+        end = int(field(master, "master_repl_offset"))
+        wait_until(lambda: saved_position(other, master) >= end, 60, "the other master has saved that position")
+        replica.kill()
+        roll_back(master, snapshot)
+        wait_field(master.start(), "node_identity", "rolled_back")
+        time.sleep(3)  # beyond the time that the check gives a silent node
+        true(ask(master, "GET", "key").startswith("-"), "the master does not serve its snapshot")
+        replica.start()
+        equal(ask(serving_master([master, replica]), "GET", "key"), "acknowledged")
+
+
 @test("a group's master that is rolled back to before the founding does not empty the group")
 def rollback_to_before_founding() -> None:
     with Group(start=False) as group:
@@ -304,10 +341,8 @@ def rollback_to_before_sync() -> None:
         snapshot = snapshot_of(master)
         must(master, "CONFIG", "SET", "sync-replication", "yes")
         wait_field(master, "sync_state", "on")
-        name, version = field(master, "node_id"), int(re.findall(r"confVersion (\d+)", Path(snapshot, "nodes.conf").read_text())[0])
-        saved = Path(next(node for node in cluster.nodes if node is not master).folder, "nodes.conf.peers")
-        wait_until(lambda: saved.exists() and any(int(v) > version + 1 for v in re.findall(rf"{name}\S* (\d+)", saved.read_text())), 60,
-                   "a witness knows the later state")
+        witness = next(node for node in cluster.nodes if node is not master)
+        wait_until(lambda: saved_version(witness, master) > version_in(snapshot) + 1, 60, "a witness knows the later state")
         roll_back(master, snapshot)
         wait_field(master.start(), "sync_state", "stalled")
         equal(field(master, "node_identity"), "rolled_back")
@@ -324,10 +359,8 @@ def rollback_across_move() -> None:
         snapshot = snapshot_of(target)
         tool("move", target.address, "--to", target.address, "--range", "15495-15495")  # the slot of "a"
         wait_until(lambda: ask(source, "GET", "a").startswith("-MOVED"), 60, "the slot has moved")
-        name, version = field(target, "node_id"), int(re.findall(r"confVersion (\d+)", Path(target.folder, "nodes.conf").read_text())[0])
-        saved = Path(source.folder, "nodes.conf.peers")
-        wait_until(lambda: saved.exists() and any(int(v) >= version for v in re.findall(rf"{name}\S* (\d+)", saved.read_text())), 60,
-                   "the source knows the later state")
+        version = version_in(target.folder)
+        wait_until(lambda: saved_version(source, target) >= version, 60, "the source knows the later state")
         roll_back(target, snapshot)
         wait_field(target.start(), "node_identity", "rolled_back")
         must(target, "CLUSTER", "FAILOVER", "TAKEOVER")

@@ -138,6 +138,24 @@ START_TEST(original__that_thaws_after_its_clone_has_taken_its_place_gives_up)
 }
 END_TEST
 
+START_TEST(original__that_thaws_after_its_clone_has_served_and_stopped_waits_for_an_operator)
+{
+    if (_i == 1) { /* a start has shown it that it is at its own address */
+        world_restart(s.world, EAST);
+        expect_master_at(EAST);
+    }
+    take_snapshot(EAST);
+    world_freeze(s.world, EAST, 3 * (msec_t)SITES_SETTLE_MS);
+    start_from_snapshot(SPARE, EAST);
+    expect_master_at(SPARE);
+    world_lose(s.world, SPARE, WORLD_KILLED);
+    sites_run(&s, 4 * (msec_t)SITES_SETTLE_MS);
+    ck_assert(status_of(EAST) == IDENTITY_STATUS_ROLLED_BACK && !serves(EAST));
+    sites_command(&s, EAST, CLUSTER_CMD_FAILOVER, "takeover");
+    expect_master_at(EAST);
+}
+END_TEST
+
 /* ---- Rollbacks ---- */
 
 START_TEST(rollback__is_found_after_restarts_without_a_network)
@@ -330,6 +348,7 @@ int main(void)
     tcase_add_loop_test(tests, clone__that_starts_together_with_its_original_leaves_one_node, 0, 8);
     tcase_add_test(tests, clone__that_is_old_does_not_displace_an_original_that_is_down);
     tcase_add_test(tests, original__that_thaws_after_its_clone_has_taken_its_place_gives_up);
+    tcase_add_loop_test(tests, original__that_thaws_after_its_clone_has_served_and_stopped_waits_for_an_operator, 0, 2);
     tcase_add_test(tests, rollback__is_found_after_restarts_without_a_network);
     tcase_add_test(tests, rollback__of_a_master_to_its_time_as_a_replica_causes_an_ordinary_failover);
     tcase_add_test(tests, rollback__of_a_witness_keeps_it_silent_until_the_others_have_sent_their_promises);
