@@ -387,23 +387,28 @@ enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn
     return find_or_save((struct listing){.kind = &writes, .vfs = vfs, .dir = dir}, wal, from, bytes_max, out);
 }
 
-enum err lost_writes_save_imports(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max,
-                                  struct lost_writes *out)
+/* The files of lost writes have the first claim on the limit. */
+static enum err subtract_writes(struct vfs *vfs, const char *dir, uint64_t *bytes_max)
 {
     struct lost_writes_sum taken;
 
     TRY(lost_writes_sum(vfs, dir, &taken));
-    bytes_max -= taken.bytes < bytes_max ? taken.bytes : bytes_max;
+    *bytes_max -= taken.bytes < *bytes_max ? taken.bytes : *bytes_max;
+    return OK;
+}
+
+enum err lost_writes_save_imports(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max,
+                                  struct lost_writes *out)
+{
+    TRY(subtract_writes(vfs, dir, &bytes_max));
     return find_or_save((struct listing){.kind = &imports, .vfs = vfs, .dir = dir}, wal, from, bytes_max, out);
 }
 
 enum err lost_writes_save_tail(struct vfs *vfs, struct wal *wal, const char *dir, uint64_t bytes_max, struct lost_writes *out)
 {
     const lsn_t tail = wal_tail(wal);
-    struct lost_writes_sum taken;
 
-    TRY(lost_writes_sum(vfs, dir, &taken));
-    bytes_max -= taken.bytes < bytes_max ? taken.bytes : bytes_max;
+    TRY(subtract_writes(vfs, dir, &bytes_max));
     return find_or_save((struct listing){.kind = &tails, .vfs = vfs, .dir = dir}, wal, tail > bytes_max / 2 ? tail - bytes_max / 2 : 0,
                         bytes_max, out);
 }
