@@ -3,6 +3,7 @@
  *
  * CAIRN_LIVES=N runs more lives of each kind.
  */
+#include "persistence/timeline/generations.h"
 #include "persistence/timeline/ranges.h"
 #include "persistence/timeline/salvage.h"
 #include "persistence/timeline/way.h"
@@ -118,8 +119,9 @@ static bool check_moment(struct trial *t, struct judge *judge, const struct life
     bool complete;
 
     q.backup = sources_backup_before(t->catalog, t->owner, &q.until, 0);
-    if (q.backup == NULL && t->options.archive_faults && t->options.group) /* the group may have lost the data of all its backups */
-        return false;
+    if (q.backup == NULL && t->options.archive_faults && t->options.group &&
+        generations_left_behind(t->catalog, &t->catalog->backups[0], m->time_ms))
+        return false; /* the promoted region never received all the data of the first backup */
     require(t, q.backup != NULL, "a restore is refused", m->time_ms, "there is no backup");
     complete = verdict_at(judge, &q, &v);
     restored = restore(t, &v.sources, data);
