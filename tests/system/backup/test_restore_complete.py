@@ -481,7 +481,7 @@ def _() -> None:
         repository.backup(r.east[0])
         stop_standby(r)
         must(first := r.masters()[0], "FAILOVER")
-        wait_field(first, "role", "slave")
+        wait_until(lambda: first.state().get("role") == "slave", 60, "the master steps down, which disconnects its clients")
         r.settle(r.east)
         write(r, "archived")
         wait_archived(r)
