@@ -252,7 +252,8 @@ void participant_on_request(struct cluster *c, link_t link, const struct attempt
         p->request = *m;
         p->link = link;
         carry_out(c);
-        if (p->has_request && m->type == ATTEMPT_PREPARE && !participant_is_bound(c, &m->id))
+        /* Even a node that has the offset tells its driver, which then knows that the switchover loses no write. */
+        if (m->type == ATTEMPT_PREPARE && (m->master[0] != '\0' || (p->has_request && !participant_is_bound(c, &m->id))))
             action_add(c, CLUSTER_OFFSET_WANTED)->offset = m->offset;
     }
 }
