@@ -331,6 +331,8 @@ static enum err pending_write(struct wal *wal)
     pthread_mutex_unlock(&wal->append_lock);
     if (wal->writing.size == 0)
         return OK;
+    if (wal->write_hook != NULL)
+        wal->write_hook(wal->write_context);
     e = segment_put(wal, end);
     if (e != OK)
         return wal_fail(wal, e);
@@ -517,6 +519,14 @@ void wal_on_written(struct wal *wal, wal_written_hook *hook, void *context)
     pthread_mutex_lock(&wal->write_lock); /* hook and context change together; afterwards the old hook does not run any more */
     wal->written_context = context;
     atomic_store_explicit(&wal->written_hook, hook, memory_order_release);
+    pthread_mutex_unlock(&wal->write_lock);
+}
+
+void wal_before_write(struct wal *wal, wal_written_hook *hook, void *context)
+{
+    pthread_mutex_lock(&wal->write_lock);
+    wal->write_hook = hook;
+    wal->write_context = context;
     pthread_mutex_unlock(&wal->write_lock);
 }
 

@@ -111,6 +111,8 @@ bool wal_selected(struct wal *wal, unsigned *db);
  */
 typedef void wal_written_hook(void *context);
 void wal_on_written(struct wal *wal, wal_written_hook *hook, void *context);
+/* The same before `written` moves, when the frames of that write have all been appended. */
+void wal_before_write(struct wal *wal, wal_written_hook *hook, void *context);
 
 /* Hands everything up to lsn <= tail to the kernel. A thread whose bytes another one took returns at once. */
 enum err wal_write_to(struct wal *wal, lsn_t lsn) WARN_UNUSED;

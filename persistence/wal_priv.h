@@ -42,6 +42,8 @@ struct wal {
     bool has_control; /* the history file is saved in the format that says so */
     _Atomic(wal_written_hook *) written_hook;
     void *written_context;
+    wal_written_hook *write_hook; /* under write_lock */
+    void *write_context;
 
     /* Under append_lock */
     _Alignas(64) pthread_mutex_t append_lock;

@@ -141,6 +141,8 @@ static void admit(struct cluster *c, struct node *n, const struct identity_note 
 
     if (is_new && leads_to_admitted(n->out))
         link_close(c, n->out);
+    if (is_new && k->note.run != 0 && n == c->myself->master)
+        action_add(c, CLUSTER_MASTER_BACK);
     if (has_flag(note, IDENTITY_CONFIRMED) && watermark_compare(&note->own, &k->highest) > 0) {
         k->highest = note->own;
         if (is_new || !has_flag(&k->note, IDENTITY_CONFIRMED))

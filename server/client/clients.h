@@ -194,6 +194,9 @@ uint64_t client_wake_worker(const struct client *c);
 /* Closes it soon, after what it was already told. */
 void client_close(struct client *c);
 
+/* A new descriptor of its socket, or -1. The connection does not end before the caller has closed that too. */
+int client_duplicate_socket(struct client *client);
+
 /* What CLIENT LIST shows and output limits go by; called on the session's thread. */
 void client_set_kind(struct client *c, enum client_kind kind);
 void client_set_flag(struct client *c, enum client_flag flag, bool on);

@@ -19,7 +19,9 @@ uint64_t client_wake_worker(const struct client *c)
 
 uint64_t client_output_bytes(const struct client *c)
 {
-    return LOAD(c->output_bytes) + LOAD(c->inbox_bytes);
+    const uint64_t inbox_bytes = atomic_load_explicit(&c->inbox_bytes, memory_order_acquire); /* bytes move from here to the output */
+
+    return inbox_bytes + LOAD(c->output_bytes);
 }
 
 uint64_t client_memory(const struct client *c)

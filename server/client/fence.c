@@ -5,6 +5,7 @@
  */
 #include "server/client/fence.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -17,6 +18,16 @@ void client_forget_socket(struct client *client)
     pthread_mutex_lock(&client->registry->lock);
     client->is_disconnected = true;
     pthread_mutex_unlock(&client->registry->lock);
+}
+
+int client_duplicate_socket(struct client *client)
+{
+    int fd;
+
+    pthread_mutex_lock(&client->registry->lock);
+    fd = client->is_disconnected ? -1 : fcntl(client->fd, F_DUPFD_CLOEXEC, 0);
+    pthread_mutex_unlock(&client->registry->lock);
+    return fd;
 }
 
 void client_disconnect(struct client *client)

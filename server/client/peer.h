@@ -22,6 +22,10 @@ bool peer_parse(struct slice text, char address[64], bool *is_loopback);
 
 /* Closing the socket will discard what has not been sent, and leave neither side in TIME_WAIT. */
 void peer_reset_on_close(int fd);
+void peer_flush_on_close(int fd); /* undoes that */
+
+/* The time since the last packet of the peer's kernel, other than a reset. It is 0 if the socket does not use TCP. */
+int64_t peer_silence_ms(int fd);
 
 /* Drops what a TCP socket has received. Closing it with unread input would reset it, and discard the output that is still queued. */
 void peer_discard_input(int fd);

@@ -307,6 +307,10 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_SET_RESET:
         repl_note_reset(s->repl);
         break;
+    case CLUSTER_MASTER_BACK:
+        if (s->repl != NULL)
+            repl_link_note_restart(s->repl);
+        break;
     case CLUSTER_PAUSE:
         s->held = false;
         if (a->until_ms != 0)

@@ -76,7 +76,9 @@ static void handle(struct worker *w, struct message *m)
             conn_close(w->conns);
         break;
     case MESSAGE_PUSH:
-        atomic_fetch_sub_explicit(&m->client->inbox_bytes, m->bytes.size, memory_order_relaxed);
+        if (c != NULL) /* client_output_bytes must never miss these bytes */
+            atomic_fetch_add_explicit(&m->client->output_bytes, m->bytes.size, memory_order_relaxed);
+        atomic_fetch_sub_explicit(&m->client->inbox_bytes, m->bytes.size, memory_order_release);
         if (c != NULL)
             conn_append(c, buf_slice(&m->bytes));
         break;

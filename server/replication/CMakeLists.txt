@@ -40,6 +40,7 @@ room(server_replication
         master/full_sync_hold.c
         master/full_sync_rdb.c
         master/repl_catch_up.c
+        master/idle_notice.c
         master/repl_feed.c
         master/repl_master.c
         master/repl_rewind_serve.c

@@ -36,6 +36,7 @@ struct repl_master {
     struct audience audiences[AUDIENCES];
     struct ship ship;
     struct rewind_jobs *rewind_jobs;
+    struct idle_notices *idle_notices;
 
     /* Under list.lock */
     struct ack_wait *waits; /* repl_wait.c: clients in WAIT and WAITAOF */

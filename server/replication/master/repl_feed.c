@@ -16,6 +16,7 @@
 #include "base/words.h"
 #include "persistence/wal_reader.h"
 #include "server/client/clients.h"
+#include "server/replication/master/idle_notice.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_region.h"
@@ -136,6 +137,7 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
 {
     enum err e = OK;
     int rest_ms = IDLE_MS;
+    msec_t notice_ms = IDLE_MS;
 
     while (client_output_bytes(p->client) < REPL_FEED_PENDING_MAX && e == OK) {
         buf_clear(chunk);
@@ -148,8 +150,11 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
             rest_ms = repl_sync_feed(r, p, chunk);
         if (e == ERR_NOT_FOUND)
             add_idle_time(r, p, chunk);
+        if (p->unsent.size == 0 && (e == OK || e == ERR_NOT_FOUND))
+            notice_ms = idle_notice_review(r->master->idle_notices, p, chunk);
         if (chunk->size > 0) {
             client_push(p->client, buf_slice(chunk));
+            idle_notice_count(p, chunk->size);
             atomic_fetch_add_explicit(&r->master->output_bytes, chunk->size, memory_order_relaxed);
         }
     }
@@ -162,11 +167,12 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
         p->reader = NULL;
         p->from = UINT64_MAX; /* nothing more for it */
     }
-    return rest_ms;
+    return notice_ms < rest_ms ? (int)notice_ms : rest_ms;
 }
 
-static void replica_free(struct replica *p)
+static void replica_free(struct repl *r, struct replica *p)
 {
+    idle_notice_end(r->master->idle_notices, p);
     wal_reader_close(p->reader);
     client_unref(p->client);
     free(p);
@@ -212,7 +218,7 @@ static size_t collect(struct audience *a, struct replica **online)
 
         log_event(LOG_NOTICE, "replica_gone address=%s offset=%llu", client_address(gone->client),
                   (unsigned long long)gone->acked);
-        replica_free(gone);
+        replica_free(r, gone);
         gone = next;
     }
     return count;
@@ -274,7 +280,7 @@ void repl_feed_close(struct repl *r)
 {
     for (struct replica *p = r->list.replicas, *next; p != NULL; p = next) {
         next = p->next;
-        replica_free(p);
+        replica_free(r, p);
     }
     r->list.replicas = NULL;
 }

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "engine/store/damage.h"
 #include "server/replication/master/full_sync_checkpoint.h"
+#include "server/replication/master/idle_notice.h"
 #include "server/replication/master/master_priv.h"
 #include "server/stat/watch.h"
 
@@ -20,6 +21,7 @@ void repl_master_open(struct repl *r)
         r->master->audiences[i].repl = r;
     r->list.feed_thread = &r->master->audiences[AUDIENCE_LOCAL].feed_thread;
     r->master->ship.helds = helds_open(r);
+    r->master->idle_notices = idle_notices_new(r);
     repl_rewind_serve_open(r);
 }
 
@@ -57,6 +59,7 @@ void repl_master_stop(struct repl *r)
 void repl_master_close(struct repl *r)
 {
     repl_feed_close(r);
+    idle_notices_free(r->master->idle_notices);
     helds_close(r->master->ship.helds);
     repl_rewind_serve_close(r);
     free(r->master);

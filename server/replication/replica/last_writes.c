@@ -4,8 +4,8 @@
 #include "server/replication/replica/last_writes.h"
 
 enum {
-    QUIET_MS = 20, /* a master under load has writes on their way at any time, and does not pause for that long */
-    ATTEMPTS_APART_MS_MAX = 3000,
+    CLOSE_AGE_MS_MAX = 500,       /* after a longer time, the master may have started and taken writes again */
+    ATTEMPTS_APART_MS_MAX = 2000, /* the time for which a master that starts waits for a silent replica */
     HANDOVER_MS_MAX = 5000,
 };
 
@@ -14,10 +14,19 @@ static bool is_recent(msec_t time_ms, msec_t now_ms, msec_t age_ms_max)
     return time_ms != 0 && now_ms - time_ms < age_ms_max;
 }
 
+void last_writes_on_log_end(struct last_writes *w, bool is_idle)
+{
+    w->is_master_idle = is_idle;
+}
+
 void last_writes_on_stream_end(struct last_writes *w, const struct stream_end *end, msec_t now_ms)
 {
-    w->heard_ms = end->heard_ms;
-    w->master_gone_ms = end->was_closed && !end->has_backlog && end->quiet_ms >= QUIET_MS ? now_ms : 0;
+    const bool has_died_idle = w->is_master_idle && end->was_closed && !end->has_unread;
+    const msec_t died_ms = has_died_idle ? end->unix_ms - end->age_ms : 0;
+
+    w->heard_ms = died_ms > end->heard_ms ? died_ms : end->heard_ms;
+    w->master_gone_ms = has_died_idle && end->has_bus && end->age_ms < CLOSE_AGE_MS_MAX ? now_ms : 0;
+    w->is_master_idle = false;
 }
 
 /* A machine without the process refuses at once. An attempt that hangs may mean that the master is running behind a cut link. */

@@ -516,6 +516,13 @@ void repl_link_expect_handover(struct repl *r, lsn_t offset)
     pthread_mutex_unlock(&r->link.lock);
 }
 
+void repl_link_note_restart(struct repl *r)
+{
+    pthread_mutex_lock(&r->link.lock);
+    last_writes_on_input(&r->replica->last_writes);
+    pthread_mutex_unlock(&r->link.lock);
+}
+
 msec_t repl_link_complete_until(struct repl *r)
 {
     const lsn_t tail = wal_tail(r->wal);

@@ -30,6 +30,7 @@ enum err repl_ready_message(struct repl *r, const struct slice *argv, size_t arg
     if (!r->replica->has_heard_log_end) /* the position from the handshake is out of date after a full sync */
         r->replica->lag = (struct replica_lag){0};
     r->replica->has_heard_log_end = true;
+    last_writes_on_log_end(&r->replica->last_writes, argc > 3 && slice_is(argv[3], REPL_IDLE));
     r->replica->lag.master_end = master_end;
     (void)replica_lag_update(&r->replica->lag, wal_tail(r->wal), clock_steady_ms());
     pthread_mutex_unlock(&r->link.lock);

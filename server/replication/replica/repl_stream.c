@@ -16,6 +16,7 @@
 #include "base/num.h"
 #include "base/spool.h"
 #include "server/client/clients.h"
+#include "server/client/peer.h"
 #include "server/pubsub/pubsub.h"
 #include "server/replication/replica/repl_acks.h"
 #include "server/replication/replica/repl_apply.h"
@@ -58,8 +59,6 @@ struct stream {
     size_t scanned;     /* bytes behind in_at that belong to an unfinished MULTI */
     bool in_multi;
     struct repl_acks *acks;
-    lsn_t last_change;  /* the end of the last change of data, as of the last wait for input */
-    msec_t changed_ms;  /* when that was noticed */
 };
 
 /* ---- The bytes ---- */
@@ -360,15 +359,6 @@ static enum err check_room(const struct stream *st, uint64_t received)
                    (unsigned long long)(received >> 20));
 }
 
-static void note_change(struct stream *st)
-{
-    const lsn_t last_change = wal_last_change(st->repl->wal);
-
-    if (last_change != st->last_change || st->changed_ms == 0)
-        st->changed_ms = clock_steady_ms();
-    st->last_change = last_change;
-}
-
 static enum err follow(struct stream *st)
 {
     struct repl_wire *w = st->wire;
@@ -401,7 +391,6 @@ static enum err follow(struct stream *st)
         st->a.ack_now = false;
         had = w->in.size - w->in_at;
         TRY(check_room(st, had));
-        note_change(st);
         e = repl_acks_await_input(st->acks);
         if (e != OK && e != ERR_AGAIN)
             return e;
@@ -412,19 +401,18 @@ static enum err follow(struct stream *st)
 
 /* ---- The end ---- */
 
-static void note_end(struct stream *st)
+static void note_end(const struct stream *st)
 {
     struct repl *r = st->repl;
     const struct repl_wire *w = st->wire;
-    const lsn_t tail = wal_tail(r->wal);
-    struct stream_end end = {.was_closed = w->net.failure == NET_CLOSED && repl_link_wanted(r, w->generation),
-                             .has_backlog = w->in_at < w->in.size,
-                             .heard_ms = wal_origin_time(r->wal)};
+    const struct stream_end end = {.was_closed = w->net.failure == NET_CLOSED && repl_link_wanted(r, w->generation),
+                                   .has_bus = node_has_bus(r->node),
+                                   .unix_ms = clock_ms(CLOCK_REALTIME),
+                                   .age_ms = peer_silence_ms(w->net.fd),
+                                   .has_unread = w->in_at < w->in.size,
+                                   .heard_ms = wal_origin_time(r->wal)};
 
-    note_change(st);
-    end.quiet_ms = clock_steady_ms() - st->changed_ms;
     pthread_mutex_lock(&r->link.lock);
-    end.has_backlog |= tail < r->replica->lag.master_end;
     last_writes_on_stream_end(&r->replica->last_writes, &end, clock_steady_ms());
     pthread_mutex_unlock(&r->link.lock);
 }

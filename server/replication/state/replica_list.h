@@ -74,6 +74,7 @@ struct replica {
     bool hears_log_time, hears_log_needed;
     msec_t sent_time_ms; /* the last REPL_LOG_TIME */
     bool has_begun;
+    struct idle_notice *idle; /* may be NULL */
     lsn_t told_log_end, told_log_needed;
     struct wal_reader *reader;
     lsn_t sent;

@@ -46,6 +46,7 @@ uint64_t repl_text_keys(struct slice info);
 
 /* A capability of a replica, and the message "REPLCONF cairn-log-end <offset>" that it then gets between frames. That is never logged. */
 #define REPL_LOG_END "cairn-log-end"
+#define REPL_IDLE "idle" /* a further word of that message, which holds until the next one (master/idle_notice.h) */
 /* Likewise "REPLCONF cairn-log-time <Unix ms>", which gives the time of the frames that follow. All earlier writes have been sent. */
 #define REPL_LOG_TIME "cairn-log-time"
 

@@ -24,6 +24,7 @@ from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Encrypted, Repository, archived, archiving
+from harness.threads import thread_stopped
 
 
 def write(r: Regions, key: str) -> None:
@@ -291,6 +292,59 @@ def _() -> None:
             true(int(ask(target, "GET", "counter")) >= acknowledged[-1], "the restore has the last write")
         else:
             true("may not have received" in errors, errors)
+
+
+@test("a promoted replica does not stand in for an idle master that has acknowledged one more write and was killed before it sent it")
+def _() -> None:
+    def write_and_die() -> None:
+        time.sleep(1)  # the master says that it is idle
+        with thread_stopped(old, "repl-feed"):
+            must(old, "SET", "lost", 1)
+            moments.append(now())
+            old.process.kill()
+
+    moments: list[str] = []
+    with Server() as old, Server() as new:
+        follow(new, old)
+        repository, _ = lose_master(old, new, write_and_die, lambda: None)
+    refused(repository, "may not have received", f"--until={moments[0]}")
+
+
+@test("a promoted replica does not stand in for a master that has dropped it, or was restarted, and has taken a write before it died")
+def _() -> None:
+    for disconnect in (lambda: must(old, "CLIENT", "KILL", "TYPE", "replica"), lambda: old.restart(kill=True)):
+        def lose_write(disconnect: Callable[[], object] = disconnect) -> None:
+            time.sleep(0.5)  # the master says that it is idle
+            new.pause()
+            disconnect()
+            must(old, "SET", "lost", 1)
+
+        with Server() as old, Server() as new:
+            follow(new, old)
+            repository, until = lose_master(old, new, lose_write, new.resume)
+        refused(repository, "may not have received", until)
+
+
+@test("a cluster's replica does not stand in for a master that has run again between two of its attempts to connect")
+def _() -> None:
+    repository = Repository()
+    with Server(cluster=True) as master, Server(cluster=True) as replica:
+        tool("create", master.address, replica.address, "--shards", 1, "--copies", 2, "--force")
+        master, replica = sorted((master, replica), key=lambda node: field(node, "role"))
+        repository.backup(master)
+        for node in (master, replica):  # the master forgets this at its restart, so its write is not archived
+            must(node, "CONFIG", "SET", "archive-repository", repository.path, "archive-interval", 1)
+        archived(master)
+        master.kill()
+        wait_until(lambda: "refused" in replica.log_tail(5), 60, "an attempt to connect fails")
+        with thread_stopped(replica, "repl-link"):
+            master.start()
+            wait_until(lambda: ask(master, "SET", "lost", 1) == "OK", 60, "the master serves", 0.01)
+            moment = now()
+            master.kill()
+        must(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+        archived(replica)
+    refused(repository, "may not have received", f"--until={moment}")
 
 
 @test("a replica that is promoted just after a partition stands in for its idle master until then, and no longer")

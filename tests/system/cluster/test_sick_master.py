@@ -1,21 +1,18 @@
 """A master that cannot serve is replaced, although it still answers on the bus. Its clients notice, and it returns as a replica."""
-import contextlib
-import ctypes
 import os
 import subprocess
-from pathlib import Path
-from typing import Iterator
 
 from harness import http
 from harness.group import Group
 from harness.in_sync import Appender, ask, field
 from harness.netns import Network, NetworkServer
 from harness.resp import Connection
-from harness.runner import equal, skip, test, true
+from harness.runner import equal, test, true
 from harness.server import REDIS, Server, must, temporary_folder, wait_until
 from harness.shards import complaints
 from harness.sick_disk import HANG, SickDisk
 from harness.sickness import HEALTH_TIMEOUT_MS, KEY, causes, outcome, outlast_patience, sick_shard, wait_cause
+from harness.threads import thread_stopped
 
 
 def waiting_clients(node: Server) -> list[Connection]:
@@ -126,27 +123,6 @@ def _() -> None:
         shard.heal()
 
 
-@contextlib.contextmanager
-def worker_stopped(node: Server) -> Iterator[None]:
-    """Stops one thread, as a debugger does."""
-    seize, interrupt, detach, any_thread = 0x4206, 0x4207, 17, 0x40000000
-    ptrace = ctypes.CDLL(None).ptrace
-    for task in Path(f"/proc/{node.pid}/task").iterdir():
-        with contextlib.suppress(OSError):      # another thread may end meanwhile
-            if (task / "comm").read_text() == "worker-0\n":
-                break
-    thread = int(task.name)
-    if ptrace(seize, thread, None, None) != 0:
-        skip("tracing a child process is not permitted here")
-    wait_until(lambda: node.thread_state("worker-0") == "S", 30, "the worker is idle, so that it holds no lock", 0.005)
-    ptrace(interrupt, thread, None, None)
-    os.waitpid(thread, any_thread)
-    try:
-        yield
-    finally:
-        ptrace(detach, thread, None, None)
-
-
 @test("the master of a replica group is replaced if one of its workers hangs, and if its disk does")
 def _() -> None:
     group = Group(health_timeout=HEALTH_TIMEOUT_MS, sync_replica_timeout=1000)
@@ -155,7 +131,7 @@ def _() -> None:
         first = group.master()
         must(first, "SET", KEY, "value")
         clients = waiting_clients(first)
-        with worker_stopped(first):
+        with thread_stopped(first, "worker-0"):
             second = group.master(group.others(first))
             check_closed([*clients, first.connect(), first.connect()])
         true("health_changed status=workers_stalled" in first.log_tail(200), "the cause is logged")

@@ -105,23 +105,28 @@ START_TEST(lag__ends_with_the_last_byte_however_long_that_took)
 }
 END_TEST
 
-enum { HEARD_MS = 777 };
+enum { HEARD_MS = 777, UNIX_MS = 5000 };
 
 static const struct {
     struct stream_end end;
+    bool is_idle;
     msec_t until_ms;
 } stream_ends[] = {
-    {{.was_closed = true, .quiet_ms = 9000, .heard_ms = HEARD_MS}, LAST_WRITES_ALL},
-    {{.was_closed = true, .quiet_ms = 5, .heard_ms = HEARD_MS}, HEARD_MS},
-    {{.was_closed = true, .quiet_ms = 9000, .heard_ms = HEARD_MS, .has_backlog = true}, HEARD_MS},
-    {{.quiet_ms = 9000, .heard_ms = HEARD_MS}, HEARD_MS},
-    {{.quiet_ms = 9000}, 0},
+    {{.was_closed = true, .has_bus = true, .unix_ms = UNIX_MS, .heard_ms = HEARD_MS}, true, LAST_WRITES_ALL},
+    {{.was_closed = true, .has_bus = true, .unix_ms = UNIX_MS, .heard_ms = HEARD_MS}, false, HEARD_MS},
+    {{.was_closed = true, .has_bus = true, .unix_ms = UNIX_MS, .heard_ms = HEARD_MS, .has_unread = true}, true, HEARD_MS},
+    {{.was_closed = true, .has_bus = true, .unix_ms = UNIX_MS, .heard_ms = HEARD_MS, .age_ms = 900}, true, UNIX_MS - 900},
+    {{.was_closed = true, .unix_ms = UNIX_MS, .heard_ms = HEARD_MS}, true, UNIX_MS},
+    {{.has_bus = true, .unix_ms = UNIX_MS, .heard_ms = HEARD_MS}, true, HEARD_MS},
+    {{.has_bus = true, .unix_ms = UNIX_MS}, true, 0},
 };
 
 START_TEST(last_writes__are_all_here_only_if_an_idle_master_has_closed_the_stream)
 {
     struct last_writes w = {0};
 
+    last_writes_on_log_end(&w, true);
+    last_writes_on_log_end(&w, stream_ends[_i].is_idle);
     last_writes_on_stream_end(&w, &stream_ends[_i].end, HOUR_MS);
     ck_assert_int_eq(last_writes_until(&w, 0, HOUR_MS), stream_ends[_i].until_ms);
 }
@@ -142,6 +147,7 @@ START_TEST(last_writes__stay_certain_only_while_every_attempt_to_connect_fails_a
     struct last_writes refused = {0}, answered;
     msec_t now_ms = HOUR_MS;
 
+    last_writes_on_log_end(&refused, true);
     last_writes_on_stream_end(&refused, &stream_ends[0].end, now_ms);
     for (int attempt = 0; attempt < 100; attempt++)
         last_writes_on_failed_attempt(&refused, now_ms += 1000);
@@ -150,11 +156,11 @@ START_TEST(last_writes__stay_certain_only_while_every_attempt_to_connect_fails_a
     answered = refused;
     last_writes_on_input(&answered);
     last_writes_on_failed_attempt(&answered, now_ms);
-    ck_assert_int_eq(last_writes_until(&answered, 0, now_ms), HEARD_MS);
+    ck_assert_int_eq(last_writes_until(&answered, 0, now_ms), UNIX_MS);
 
     last_writes_on_failed_attempt(&refused, now_ms += 5000);
     last_writes_on_failed_attempt(&refused, now_ms += 1000);
-    ck_assert_int_eq(last_writes_until(&refused, 0, now_ms), HEARD_MS);
+    ck_assert_int_eq(last_writes_until(&refused, 0, now_ms), UNIX_MS);
 }
 END_TEST
 
