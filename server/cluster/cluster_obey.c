@@ -309,7 +309,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         break;
     case CLUSTER_MASTER_BACK:
         if (s->repl != NULL)
-            repl_link_note_restart(s->repl);
+            repl_link_note_running_master(s->repl);
         break;
     case CLUSTER_PAUSE:
         s->held = false;

@@ -254,6 +254,7 @@ void repl_follow(struct repl *r, const char *node_id, const char *ip, uint16_t p
 
     if (strcmp(r->link.primary_id, node_id) != 0) { /* only we write it, one at a time */
         repl_link_halt(r);
+        repl_link_note_running_master(r);
         repl_copy_set_confirmed(r, false); /* until that node takes us as one that has its data, or gives us a copy */
         pthread_mutex_lock(&r->link.lock);
         snprintf(r->link.primary_id, sizeof r->link.primary_id, "%s", node_id);

@@ -516,7 +516,7 @@ void repl_link_expect_handover(struct repl *r, lsn_t offset)
     pthread_mutex_unlock(&r->link.lock);
 }
 
-void repl_link_note_restart(struct repl *r)
+void repl_link_note_running_master(struct repl *r)
 {
     pthread_mutex_lock(&r->link.lock);
     last_writes_on_input(&r->replica->last_writes);

@@ -30,8 +30,8 @@ void repl_probe_answered(struct repl *r, uint64_t probe);
 /* The master has paused its writes at this offset, so that this node can take over. */
 void repl_link_expect_handover(struct repl *r, lsn_t offset);
 
-/* The cluster bus has found that the master is running again. */
-void repl_link_note_restart(struct repl *r);
+/* The cluster bus has found that the master is running again, or that the shard has another master. */
+void repl_link_note_running_master(struct repl *r);
 
 /* Ends the link, and opens none to any master until repl_link_thaw. The data does not change in between. */
 void repl_link_freeze(struct repl *r);
