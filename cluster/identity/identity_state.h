@@ -50,6 +50,7 @@ struct identity_state {
     msec_t began, quorum_at, handover_at;      /* the last two are 0 until then */
     bool has_successor;                        /* a replica has more of this master's log */
     bool has_logged_gap;
+    bool has_replicas; /* as last reported */
     struct address_probe probe;
 
     enum identity_status reported;

@@ -485,6 +485,7 @@ bool self_check_takes_event(struct cluster *c, const struct cluster_event *event
         s->log = event->replication->log;
         s->log_end = event->replication->offset;
         s->commit = event->replication->commit;
+        s->has_replicas = event->replication->has_replicas;
     }
     if (event->link == CLUSTER_LINK_NONE || event->link != s->probe.link)
         return s->is_copy && copy_takes_event(c, event);
@@ -494,12 +495,13 @@ bool self_check_takes_event(struct cluster *c, const struct cluster_event *event
 
 /*
  * Rule 5. A master logs expiries and marks while it waits, which could hide a rollback at its next start. So nodes.conf keeps the end of
- * the log that it has found, until it serves or is confirmed.
+ * the log that it has found, until it is confirmed or holds a term. The only master serves before that, and keeps the position until it
+ * feeds a replica, which would then seem to be ahead of it.
  */
 static void keep_found(struct cluster *c, bool is_start)
 {
     struct identity_state *s = c->identity;
-    const bool serves = identity_may_act(c) && (sync_is_active(c) ? c->sync->term.phase == TERM_HELD : c->ok);
+    const bool serves = identity_may_act(c) && (sync_is_active(c) ? c->sync->term.phase == TERM_HELD : c->ok && s->has_replicas);
     const bool waits = c->failover->stepdown.lost || (!c->is_confirmed && !serves);
     const bool keeps = (is_start || s->keeps_found) && node_is_voter(c->myself) && c->conf_version != 0 && waits;
 

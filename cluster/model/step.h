@@ -238,6 +238,7 @@ struct cluster_replication {
     msec_t age_ms;      /* replica: link up: since the last byte from the master; down: since it went down */
     bool paused;        /* master: the pause of CLUSTER_PAUSE is in force, no command that began before it still runs,
                          * and `offset` is the end: nothing is written before the pause ends */
+    bool has_replicas;  /* master: some replica is connected. It is read in every report */
     bool leaving;       /* master: it is about to stop, and hands over first */
     uint64_t probe;     /* replica: a new number asks whether the master is at its address now (cluster_probe_answered); 0: none */
 

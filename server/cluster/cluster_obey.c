@@ -140,6 +140,7 @@ static void update_replication(struct cluster_service *s, const struct cluster_m
     struct set_slot_figures figures = {0};
 
     view.has_accepted_rollback = identity_has_accepted_rollback(s->core);
+    view.is_unconfirmed = s->is_unconfirmed && map->node_count > 1;
     memcpy(view.node_id, cluster_my_id(s->core), sizeof view.node_id);
     for (unsigned slot = 0; slot < SLOTS && map->replica && !map->changed_shard && figures.keys == 0; slot++)
         if (routing_in_my_shard(map, (slot_t)slot))

@@ -282,6 +282,14 @@ static enum err full_copy(struct repl *r, struct call *c, struct replica *p)
     return OK; /* the answer comes when the snapshot is there */
 }
 
+/* The only master of a cluster serves before any replica has answered on the bus, which is how it learns of a rollback. */
+static bool may_lack_writes_of(struct repl *r, struct slice replid, const struct history *own)
+{
+    return slice_equal(replid, slice_str(own->replid)) && repl_is_unconfirmed(r);
+}
+
+#define CHECKING "LOADING This master is checking with the other nodes that its data is current"
+
 enum err repl_serve_psync(struct repl *r, struct call *c)
 {
     struct session *s = c->session;
@@ -295,7 +303,7 @@ enum err repl_serve_psync(struct repl *r, struct call *c)
     if (repl_data_lost(r))
         return reply_error(c, REPL_DATA_LOST);
     if (repl_identity(r) != IDENTITY_STATUS_OK && !node_is_replica(r->node)) /* the replica may have writes that this directory lacks */
-        return reply_error(c, "LOADING This master is checking with the other nodes that its data is current");
+        return reply_error(c, CHECKING);
     if (atomic_load(&r->role.failover_state) == FAILOVER_RUNS)
         return reply_error(c, "NOMASTERLINK Can't SYNC while failing over");
     if (!plain_sync && !num_parse_i64(c->argv[2], &offset))
@@ -312,6 +320,8 @@ enum err repl_serve_psync(struct repl *r, struct call *c)
         return full_copy(r, c, p);
     }
     if (!can_continue(r, c->argv[1], offset, &h) || is_other_log(r, c, (lsn_t)offset - 1)) {
+        if (may_lack_writes_of(r, c->argv[1], &h))
+            return reply_error(c, CHECKING);
         if (!slice_equal(c->argv[1], SLICE_LITERAL("?")))
             atomic_fetch_add(&r->master->sync_partial_err, 1);
         return full_copy(r, c, p);

@@ -148,6 +148,7 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     snprintf(offset, sizeof offset, "%llu", (unsigned long long)end + 1);
     words[count++] = SLICE_LITERAL("PSYNC");
     fresh = !failover && (r->unapplied.needs_full_sync || repl_damage_wants_copy(r));
+    r->replica->wants_to_continue = !fresh;
     words[count++] = slice_str(fresh ? "?" : h.replid);
     words[count++] = slice_str(fresh ? "-1" : offset);
     if (failover)

@@ -116,13 +116,18 @@ static enum err save_imports(struct repl *r, lsn_t branch)
     return OK;
 }
 
-/* The master no longer remembers this node's history after many failovers, or this node's shard has been removed. */
+/* The master still has the end of this node's log, but does not continue it. So it has other bytes there, as after a rollback. */
+static bool has_other_log(const struct repl *r, const struct repl_peer_history *primary, lsn_t tail)
+{
+    return r->replica->wants_to_continue && primary->is_cairn && primary->first_offset != 0 && primary->first_offset <= tail;
+}
+
+/* For a log that has left the master's at an unknown point. */
 static enum err save_tail(struct repl *r)
 {
-    const bool was_master = control_get(r->control).source[0] == '\0';
     struct lost_writes saved;
 
-    if (!node_has_bus(r->node) || !was_master || repl_key_count(r) == 0)
+    if (!node_has_bus(r->node) || repl_key_count(r) == 0)
         return OK;
     TRY(lost_writes_save_tail(vfs_posix(), r->wal, node_dir(r->node), bytes_max(r), &saved));
     if (saved.name[0] != '\0')
@@ -143,10 +148,11 @@ enum err repl_lost_save(struct repl *r, const struct repl_peer_history *primary)
     wal_history(r->wal, &own);
     if (!history_branch(&own, tail, &primary->history, primary->tail, &branch)) {
         log_event(LOG_NOTICE, "primary_has_another_history own=%s primary=%s", own.replid, primary->history.replid);
-        return save_tail(r);
+        /* A former master's history may be forgotten after many failovers, or its shard may have been removed. */
+        return control_get(r->control).source[0] == '\0' ? save_tail(r) : OK;
     }
     if (branch >= tail)
-        return OK;
+        return has_other_log(r, primary, tail) ? save_tail(r) : OK;
     TRY(lost_writes_save(vfs_posix(), r->wal, node_dir(r->node), branch, bytes_max(r), &saved));
     if (saved.of_databases > 0)
         snprintf(databases, sizeof databases, " of_databases=%llu", (unsigned long long)saved.of_databases);

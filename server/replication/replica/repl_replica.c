@@ -53,6 +53,7 @@ void repl_report(struct repl *r, struct cluster_replication *out)
         .unconfirmed = !verdict.is_complete && verdict.lead == COPY_LEAD_BY_OPERATOR,
         .health = store_is_damaged(node_store(r->node)) && verdict.lead != COPY_LEAD_YES ? HEALTH_DAMAGED : 0,
         .probe = atomic_load(&r->replica->probe),
+        .has_replicas = atomic_load(&r->list.listed) > 0,
         .link_up = repl_link_state(r) == REPL_LINK_CONNECTED,
     };
     out->master = r->link.primary_id[0] != '\0' ? r->link.primary_id : NULL;

@@ -49,6 +49,7 @@ struct repl_replica {
     struct copy_peer peer; /* after repl_peer_check */
     uint64_t peer_directory_id;
     bool master_is_cairn;
+    bool wants_to_continue;                    /* its last PSYNC did not ask for a full sync */
     char refused_replid[HISTORY_ID_BYTES + 1]; /* as in the control file, even if that could not be written */
     uint64_t probes;                           /* the number of its last probe */
     unsigned copies_unfit;                     /* copies in a row that hold what is not taken here */

@@ -259,6 +259,16 @@ void repl_set_cluster_view(struct repl *r, const struct repl_cluster_view *view)
     pthread_mutex_unlock(&r->link.lock);
 }
 
+bool repl_is_unconfirmed(struct repl *r)
+{
+    bool is_unconfirmed;
+
+    pthread_mutex_lock(&r->link.lock);
+    is_unconfirmed = r->copy->cluster.is_unconfirmed;
+    pthread_mutex_unlock(&r->link.lock);
+    return is_unconfirmed;
+}
+
 void repl_copy_set_confirmed(struct repl *r, bool is_confirmed)
 {
     pthread_mutex_lock(&r->link.lock);

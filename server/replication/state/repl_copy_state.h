@@ -26,6 +26,7 @@ struct repl_cluster_view {
     bool master_has_failed;
     enum identity_status identity;
     bool has_accepted_rollback;
+    bool is_unconfirmed; /* this master has peers, but too few of them have answered to rule out a rollback */
 };
 
 void repl_set_cluster_view(struct repl *r, const struct repl_cluster_view *view);
@@ -38,6 +39,7 @@ bool repl_data_lost(const struct repl *r);
 const char *repl_data_lost_text(const struct repl *r);
 /* Whether this process may speak for its node ID. Outside a cluster or group it always may. Cheap; NULL is fine. */
 enum identity_status repl_identity(const struct repl *r);
+bool repl_is_unconfirmed(struct repl *r); /* false outside a cluster or group */
 /* This replica refuses reads, because it lacks a change (repl_unapplied.h) or has skipped one for damage. Any thread. */
 bool repl_is_incomplete(struct repl *r);
 

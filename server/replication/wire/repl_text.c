@@ -176,6 +176,8 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
     out->is_replica = field(info, "role", &text) && slice_is(text, "slave");
     out->started_empty = field(info, "started_empty", &text) && slice_is(text, "1");
     out->has_lost_end = field(info, "log_end_lost_offset", &text) && offset_take(text, &out->lost_end);
+    if (field(info, "repl_backlog_first_byte_offset", &text) && num_parse_i64(text, &number) && number > 0)
+        out->first_offset = (lsn_t)number;
     out->damaged = field(info, "copies_blocked_by_damage", &text) && slice_is(text, "1");
     out->synchronous = field(info, "sync_state", &text) && !slice_is(text, "off");
     if (field(info, "sync_term", &text) && num_parse_i64(text, &number) && number > 0)

@@ -37,6 +37,7 @@ struct repl_peer_history {
     uint64_t directory_id;              /* 0: it does not say */
     uint64_t sync_term;                 /* 0: it has none */
     lsn_t tail, lost_end;
+    lsn_t first_offset; /* of the first byte in its log, counted from 1; 0: it does not say */
     struct history history;
 };
 bool repl_text_history(struct slice info, struct repl_peer_history *out); /* false: no such text; then *out is not known */

@@ -390,6 +390,49 @@ def rollback_with_expired_keys() -> None:
         equal(ask(serving_master(nodes), "GET", "key"), "acknowledged")
 
 
+@test("the only master, rolled back, hands over although it has served alone, with a restart after that and without")
+def rollback_served_alone() -> None:
+    for restarts in (True, False):
+        with shard(2, False) as (master, replica):
+            wait_for_replicas([serving_master([master]), replica])
+            must(master, "CLUSTER", "SAVECONFIG")
+            snapshot = snapshot_of(master)
+            must(master, "SET", "key", "acknowledged")
+            wait_caught_up(replica, master)
+            end = int(field(master, "master_repl_offset"))
+            wait_until(lambda: saved_position(replica, master) >= end, 60, "the replica has saved the master's position")
+            replica.kill()
+            roll_back(master, snapshot)
+            must(serving_master([master.start()]), "SET", "longer", "x" * 1000)
+            if restarts:
+                master.restart()
+            wait_field(replica.start(), "role", "master")
+            equal(ask(serving_master([replica]), "GET", "key"), "acknowledged")
+            wait_field(master, "master_link_status", "up")
+            saved, = Path(master.folder).glob("lost-writes-*.resp")
+            true(b"longer" in saved.read_bytes(), "the master has saved its own write")
+
+
+@test("a replica saves the end of its log if a rollback that nobody has noticed has left other bytes in its master's")
+def rollback_unnoticed() -> None:
+    with shard(3, False) as nodes:
+        master, replica, other = serving_master(nodes), *nodes[1:]
+        wait_for_replicas(nodes)
+        other.kill()  # it knows nothing of the write, and so confirms the master
+        snapshot = snapshot_of(master)
+        must(master, "SET", "key", "acknowledged")
+        wait_caught_up(replica, master)
+        replica.kill()
+        roll_back(master, snapshot)
+        version = version_in(snapshot)
+        other.start()
+        must(serving_master([master.start()]), "SET", "longer", "x" * 1000)
+        wait_until(lambda: version_in(master.folder) > version + 100, 60, "the master is confirmed")
+        wait_field(replica.start(), "master_link_status", "up")
+        saved, = Path(replica.folder).glob("lost-tail-*.resp")
+        true(b"acknowledged" in saved.read_bytes(), "the write is in the file")
+
+
 @test("a rolled-back asynchronous master still hands over after it has expired keys and was restarted")
 def rollback_restarted_while_waiting() -> None:
     with shard(3, False) as nodes:
