@@ -71,7 +71,8 @@ enum err repl_role_begin_history(struct repl *r, msec_t complete_until_ms)
 /* Under role.lock; the link does nothing any more. */
 enum err repl_role_lead(struct repl *r)
 {
-    const bool is_member = !atomic_exchange(&r->role.is_reset, false) && repl_sync_is_on(r);
+    /* Only witnesses can prove that this node is still a member. A master without them may have gone on alone. */
+    const bool is_member = !atomic_exchange(&r->role.is_reset, false) && repl_sync_is_on(r) && node_has_bus(r->node);
     const msec_t complete_until_ms = repl_link_complete_until(r);
 
     TRY(repl_role_begin_history(r, is_member ? LAST_WRITES_ALL : complete_until_ms));

@@ -122,10 +122,10 @@ static msec_t review_busy(struct idle_notices *all, struct replica *p, struct bu
     return QUIET_MS;
 }
 
-/* A replica cannot vouch for its own master. A synchronous replica and a standby node have other evidence. */
+/* A replica that feeds another one cannot vouch for the master. */
 static bool may_be_told(const struct repl *r, const struct replica *p)
 {
-    return p->hears_log_end && p->sync.term == 0 && !p->standby && !node_is_replica(r->node);
+    return p->hears_log_end && replica_relies_on_stream(r, p) && !node_is_replica(r->node);
 }
 
 msec_t idle_notice_review(struct idle_notices *all, struct replica *p, struct buf *chunk)

@@ -59,6 +59,12 @@ static inline struct audience *audience_of(const struct repl *r, const struct re
     return &r->master->audiences[p->standby ? AUDIENCE_STANDBY : AUDIENCE_LOCAL];
 }
 
+/* Whether only its stream shows the replica how complete it is. A standby node has its holdings, and an elected member has its term. */
+static inline bool replica_relies_on_stream(const struct repl *r, const struct replica *p)
+{
+    return !p->standby && (p->sync.term == 0 || !node_has_bus(r->node));
+}
+
 /* ---- repl_master.c ---- */
 /* Starts the threads of an audience unless they run. On the main thread. */
 void repl_audience_start(struct repl *r, int audience);

@@ -116,14 +116,14 @@ static void add_log_needed(struct repl *r, struct replica *p, struct buf *chunk)
 }
 
 /*
- * Tells an asynchronous replica that has the whole log that it still does. If it is promoted, a restore can then rely on it until that
- * time (replica/last_writes.h). A replica passes its master's time on. A standby node has the marks of its holdings instead.
+ * Tells a replica that has the whole log that it still does. If it is promoted, a restore can then rely on it until that time
+ * (replica/last_writes.h). A replica passes its master's time on.
  */
 static void add_idle_time(struct repl *r, struct replica *p, struct buf *chunk)
 {
     msec_t time_ms;
 
-    if (!atomic_load(&r->settings.archives) || !p->hears_log_time || p->sync.term != 0 || p->standby || chunk->size > 0)
+    if (!atomic_load(&r->settings.archives) || !p->hears_log_time || !replica_relies_on_stream(r, p))
         return;
     time_ms = node_is_replica(r->node) ? wal_origin_time(r->wal) : clock_ms(CLOCK_REALTIME);
     if (time_ms - p->sent_time_ms < IDLE_MS / 2 || p->sent < wal_tail(r->wal))

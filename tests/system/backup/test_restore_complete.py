@@ -16,7 +16,7 @@ from harness import moving
 from harness.cluster import Cluster
 from harness.cluster_tool import tool
 from harness.group import UNREACHABLE, Group, GroupNode
-from harness.in_sync import ask, field, wait_field
+from harness.in_sync import ask, field, wait_field, wait_in_sync
 from harness.netns import Network
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
 from harness.replicas import follow, wait_caught_up, wait_linked
@@ -323,6 +323,21 @@ def _() -> None:
             follow(new, old)
             repository, until = lose_master(old, new, lose_write, new.resume)
         refused(repository, "may not have received", until)
+
+
+@test("outside a cluster, a synchronous replica does not stand in for a master that has gone on alone")
+def _() -> None:
+    def go_on_alone() -> None:
+        wait_in_sync(old, new)
+        must(new, "CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+        must(new, "CLIENT", "KILL", "TYPE", "master")
+        must(old, "SYNCSET", "RESET")
+        must(old, "SET", "lost", 1)
+
+    with Server(sync_replication="yes") as old, Server(sync_replication="yes") as new:
+        follow(new, old)
+        repository, until = lose_master(old, new, go_on_alone, lambda: None)
+    refused(repository, "may not have received", until)
 
 
 @test("a cluster's replica does not stand in for a master that has run again between two of its attempts to connect")
