@@ -109,7 +109,10 @@ static void explain(const struct cluster *c, struct obstacle o, struct buf *out)
         buf_append_format(out, "%s and %s in group-nodes belong to different groups with the same name.", at, other);
         break;
     case OBSTACLE_HAS_DATA:
-        buf_append_format(out, "%s has data of its own, which joining the group would erase. Empty its directory to let it join.", at);
+        buf_append_format(out,
+                          "%s has data of its own, which joining the group would erase. Empty its directory to let it join. If it "
+                          "was restored to replace the group, stop and empty all other nodes instead, including standby nodes.",
+                          at);
         break;
     case OBSTACLE_NOT_INVITED:
         buf_append_format(out, "%s does not have this node in its group-nodes, or cannot reach it.", at);
