@@ -209,18 +209,20 @@ static enum err require_ports(const struct member *m, const char *value)
     return OK;
 }
 
-/* Gives these nodes their former value of a directive, and returns the error `e` with its text. */
-static enum err switch_back(const struct run *r, const struct member *first, size_t count, const char *name, enum err e)
+/* Gives all nodes their former links, and returns the error `e` with its text. */
+static enum err switch_back(const struct run *r, enum err e)
 {
+    static const char *const names[] = {"tls-cluster", "tls-replication"};
     char why[NET_CALL_PROBLEM_SIZE];
 
     info_text_copy(why, sizeof why, slice_str(err_text()));
     r->change->announce("Go back to the former links.");
     if (r->change->is_undoing != NULL)
         *r->change->is_undoing = true;
-    for (const struct member *m = first; m < first + count; m++)
-        if (set_on(r, m, name, setting_of(m, name)) != OK)
-            admin_warn(r->admin, "%s was not set back: %s", name, err_text());
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        for (const struct member *m = r->members; m < r->end; m++)
+            if (set_on(r, m, names[i], setting_of(m, names[i])) != OK)
+                admin_warn(r->admin, "%s was not set back: %s", names[i], err_text());
     if (r->change->is_undoing != NULL)
         *r->change->is_undoing = false;
     return err_set(e, "%s", why);
@@ -250,8 +252,8 @@ static enum err await_replica(const struct run *r, const struct member *m, bool 
     struct replica_state now = {0};
 
     while (!now.is_master && (!now.is_connected || (was_in_sync && !now.is_in_sync))) {
-        TRY(waiter_pause(&w, "%s connects to the other port of its master%s%s", NET_ENDPOINT_TEXT(m->address),
-                         now.error[0] != '\0' ? ": " : "", now.error));
+        TRY(waiter_pause(&w, "%s connects to the other port of its master, which must be open between the nodes%s%s",
+                         NET_ENDPOINT_TEXT(m->address), now.error[0] != '\0' ? ": " : "", now.error));
         TRY(ask_replica(r, m, &now));
         if (now.is_connected) /* catching up may take longer than connecting */
             w.patience_ms = 0;
@@ -259,18 +261,32 @@ static enum err await_replica(const struct run *r, const struct member *m, bool 
     return OK;
 }
 
-/* Replicas reconnect one at a time, so that a synchronous master keeps enough of them. A firewall may still block the other port. */
-static enum err switch_replication(const struct run *r, const struct member *m, const char *value)
+/* A node that is not a connected replica has no link to try. */
+static enum err switch_replica(const struct run *r, const struct member *m, const char *value)
 {
     struct replica_state before;
-    enum err e;
 
     if (r->change->simulate || setting_is(m, "tls-replication", value))
         return OK;
     TRY(ask_replica(r, m, &before));
+    if (!before.is_connected)
+        return OK;
     TRY(set_on(r, m, "tls-replication", value));
-    e = before.is_connected ? await_replica(r, m, before.is_in_sync) : OK;
-    return e == OK ? OK : switch_back(r, m, 1, "tls-replication", e);
+    return await_replica(r, m, before.is_in_sync);
+}
+
+/*
+ * Replicas reconnect one at a time, so that a synchronous master keeps enough of them. This finds a port that a firewall still blocks before
+ * tls-cluster makes it the port of the health checks, which would replace the master.
+ */
+static enum err switch_replication(const struct run *r, const char *value)
+{
+    for (const struct member *m = r->members; m < r->end; m++)
+        TRY(switch_replica(r, m, value));
+    for (const struct member *m = r->members; m < r->end; m++)
+        if (!setting_is(m, "tls-replication", value))
+            TRY(set_on(r, m, "tls-replication", value));
+    return OK;
 }
 
 static enum err change_tls(const struct run *r, bool on)
@@ -286,12 +302,12 @@ static enum err change_tls(const struct run *r, bool on)
         admin_warn(r->admin, "after this change, cluster-seeds must name the %s ports, or no ports", on ? "TLS" : "plain");
     r->change->announce("Let all nodes accept bus links with and without TLS.");
     TRY(set_on_all(r, "tls-cluster-optional", "yes"));
+    r->change->announce("Reconnect the replicas, one at a time.");
+    if ((e = switch_replication(r, value)) != OK)
+        return switch_back(r, e);
     r->change->announce(on ? "Renew all bus links with TLS." : "Renew all bus links without TLS.");
     if ((e = switch_all(r, "tls-cluster", value)) != OK) /* with a bad certificate, an old link that breaks could not be replaced */
-        return switch_back(r, r->members, r->change->count, "tls-cluster", e);
-    r->change->announce("Reconnect the replicas, one at a time.");
-    for (const struct member *m = r->members; m < r->end; m++)
-        TRY(switch_replication(r, m, value));
+        return switch_back(r, e);
     r->change->announce(on ? "Refuse bus links without TLS." : "Refuse bus links with TLS.");
     return switch_all(r, "tls-cluster-optional", "no");
 }

@@ -349,7 +349,7 @@ static bool is_repetition(struct repl *r)
 static bool one_link(struct repl *r, const char *host, int port, unsigned generation)
 {
     struct repl_wire w = {.repl = r, .generation = generation, .owner = &wire_owner, .net.fd = -1};
-    bool was_copying;
+    bool was_copying, is_failure;
     enum err e;
 
     atomic_store(&r->link.state, REPL_LINK_CONNECTING);
@@ -362,10 +362,11 @@ static bool one_link(struct repl *r, const char *host, int port, unsigned genera
     if (e == OK)
         e = talk(&w);
     was_copying = repl_link_state(r) == REPL_LINK_SYNC;
+    is_failure = e != ERR_CLOSED && repl_link_wanted(r, generation); /* a link that is ended here looks closed by the master */
     if (!is_repetition(r))
         log_event(e == ERR_CLOSED ? LOG_NOTICE : LOG_WARNING, "primary_link_ended address=%s:%d reason=\"%s\"", host, port, err_text());
     pthread_mutex_lock(&r->link.lock);
-    error_note(r, e == ERR_CLOSED ? "" : err_text());
+    error_note(r, is_failure ? err_text() : "");
     if (atomic_load(&r->link.state) == REPL_LINK_CONNECTED)
         r->replica->down_since_ms = clock_steady_ms();
     else

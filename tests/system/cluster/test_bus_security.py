@@ -283,6 +283,7 @@ def _() -> None:
         for _ in range(2):
             says(tool("tls", replica.address, "on", "--timeout", 2, status=1), "Go back to the former links")
             wait_until(lambda: replica.info("replication")["master_link_status"] == "up", what="the replica is connected again")
+            equal({must(node, "CONFIG", "GET", name)[1] for node in c.nodes for name in ("tls-cluster", "tls-replication")}, {b"no"})
         for node in c.nodes:
             must(node, "CONFIG", "SET", "cluster-announce-tls-port", 0)
         tool("tls", replica.address, "on")
