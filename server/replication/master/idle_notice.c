@@ -117,7 +117,7 @@ static msec_t review_busy(struct idle_notices *all, struct replica *p, struct bu
     if (last_change != n->last_change || n->changed_ms == 0)
         n->changed_ms = now_ms;
     n->last_change = last_change;
-    if (now_ms - n->changed_ms >= QUIET_MS && p->sent == wal_tail(all->repl->wal))
+    if ((now_ms - n->changed_ms >= QUIET_MS || node_is_stopping(all->repl->node)) && p->sent == wal_tail(all->repl->wal))
         tell(all, p, chunk);
     return QUIET_MS;
 }

@@ -1,9 +1,9 @@
 /*
- * idle_notice.h - lets an asynchronous replica know that it has every write of a master whose process has died.
+ * idle_notice.h - lets a replica know that it has every write of a master whose process has died.
  *
- * An idle master tells the replica so. From then on, the connection ends in order only if no write has been acknowledged since: before
- * the next change reaches the log, the socket is set to be reset when it is closed, which the kernel also does for a killed process. That
- * setting is undone once the kernel has the message that revokes the notice. No reply waits for any of this.
+ * A master that is idle or stopping tells the replica so. From then on, the connection ends in order only if no write has been acknowledged
+ * since: before the next change reaches the log, the socket is set to be reset when it is closed, which the kernel also does for a killed
+ * process. That setting is undone once the kernel has the message that revokes the notice. No reply waits for any of this.
  *
  *            all is sent,                 a change is about              the revocation is
  *            and 10 ms pass               to be written                  pushed
