@@ -182,6 +182,7 @@ static void report_data(struct cluster_service *s)
         s->promise_rose = false;
         r.paused = r.master == NULL && s->held && write_hold_active(s->hold) && repl_sync_is_settled(s->repl);
         r.leaving = s->leaving;
+        s->is_unproven &= !r.has_replicas; /* they get what this master has logged since its start */
         s->reported = r.offset;
         (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
     } while (s->promise_rose);

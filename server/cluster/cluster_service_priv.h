@@ -46,7 +46,7 @@ struct cluster_service {
     bool tls_first;                 /* Under lock: tls-cluster as the core knows it, which gives the order of ports in its messages */
     bool stepping;                  /* Under lock: core_lock is held too */
     lsn_t found_end;                /* identity_found_end at the start */
-    bool is_unproven;               /* Under lock: since the start, this master has neither served nor begun a history of its own */
+    bool is_unproven;               /* Under lock: since the start, this master has not served, fed a replica, or begun a history */
     bool is_unconfirmed;            /* Under lock: likewise, but it may have served before its peers have admitted it */
     lsn_t reported;                 /* Under lock: the log's end as the core knows it */
     struct buf unsaved;             /* Under lock: nodes.conf that may wait; empty: nothing waits */
