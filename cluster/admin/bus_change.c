@@ -276,8 +276,8 @@ static enum err switch_replica(const struct run *r, const struct member *m, cons
 }
 
 /*
- * Replicas reconnect one at a time, so that a synchronous master keeps enough of them. This finds a port that a firewall still blocks before
- * tls-cluster makes it the port of the health checks, which would replace the master.
+ * Replicas reconnect one at a time, so that a synchronous master keeps enough of them. This finds a port that a firewall still blocks
+ * before tls-cluster makes it the port of the health checks, which would replace the master.
  */
 static enum err switch_replication(const struct run *r, const char *value)
 {
