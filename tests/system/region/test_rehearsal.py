@@ -109,6 +109,7 @@ def rehearse_beside_production(r: Regions, repository: Repository) -> None:
     repository.backup(east)
     equal(set(restored_content(repository)), {b"before", b"during"})
     r.switchover()
+    r.settle()  # a synchronous replica refuses reads until it has reached its new master
     equal(keys_of(r.west), {b"before", b"during"})
 
 
