@@ -178,7 +178,8 @@ void stepdown_open(struct cluster *c, const struct cluster_options *options)
         s->found_other_copy = node_is_master(c->myself) || options->no_history;
     else
         s->found_other_copy = node_is_voter(c->myself) && options->no_history;
-    s->lost = s->found_other_copy && node_is_voter(c->myself) && c->myself->replica_count + standby_copies(c) > 0;
+    s->lost = s->found_other_copy && node_is_voter(c->myself) &&
+              (c->myself->replica_count + standby_copies(c) > 0 || c->identity->is_rolled_back);
     if (!s->lost)
         adopt_copy(c);
 }
@@ -336,8 +337,7 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
 
 void stepdown_on_request(struct cluster *c, const struct codec_header *h)
 {
-    bool able =
-        sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !cluster_is_damaged(c) && !c->config.replica_no_failover;
+    bool able = sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !cluster_is_damaged(c) && !c->config.replica_no_failover;
 
     if (!able || election_is_barred(c) || c->failover->manual.end != 0)
         return;

@@ -1,7 +1,8 @@
 /*
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
- *     confVersion N [isCopy 1] [recovering 1] [gapHistory N gapStart N] [foundEnd N] [seen-ID-GENERATION-POSITION VERSION]...
+ *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [gapHistory N gapStart N] [foundEnd N]
+ *     [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 
@@ -25,6 +26,8 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
         buf_append_format(out, " confVersion %llu", (unsigned long long)c->conf_version);
     if (c->identity->is_copy)
         buf_append_str(out, " isCopy 1");
+    if (c->identity->is_rolled_back)
+        buf_append_str(out, c->identity->may_have_rival ? " rolledBack 1 mayHaveRival 1" : " rolledBack 1");
     if (c->identity->is_recovering)
         buf_append_str(out, " recovering 1");
     if (c->identity->gap.history != 0)
@@ -96,6 +99,10 @@ bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
         c->conf_version = value <= WATERMARK_VERSION_MAX ? value : 0;
     else if (slice_equal(name, SLICE_LITERAL("isCopy")))
         c->identity->is_copy = value != 0 && !cluster_is_group(c);
+    else if (slice_equal(name, SLICE_LITERAL("rolledBack")))
+        c->identity->is_rolled_back = value != 0;
+    else if (slice_equal(name, SLICE_LITERAL("mayHaveRival")))
+        c->identity->may_have_rival = value != 0;
     else if (slice_equal(name, SLICE_LITERAL("recovering")))
         c->identity->is_recovering = value != 0;
     else if (slice_equal(name, SLICE_LITERAL("gapHistory")))

@@ -29,7 +29,9 @@ struct identity_state {
 
     /* In nodes.conf, with c->conf_version. */
     bool is_copy;
-    bool is_recovering; /* it has forgotten promises, and some peer has not sent its records yet */
+    bool is_rolled_back;
+    bool may_have_rival; /* the later state may have arisen on another machine */
+    bool is_recovering;  /* it has forgotten promises, and some peer has not sent its records yet */
     struct log_gap gap;
     bool keeps_found; /* found.log_position is saved too, because this master may log expiries and marks before it serves */
 
@@ -42,8 +44,7 @@ struct identity_state {
     /* The check. It ends first, and c->is_confirmed follows when enough peers have answered. */
     bool is_checking;
     bool began_alone; /* it knew no peer at its start, but its directory may be older than its membership */
-    bool is_rolled_back, has_accepted_rollback;
-    bool was_overtaken;                        /* it learned of the later state while it was running, so a clone may have served */
+    bool has_accepted_rollback;
     struct watermark found;                    /* of the directory, when the check began */
     uint64_t histories[CLUSTER_HISTORIES_MAX]; /* that ended with the log then */
     uint64_t version_heard;                    /* the greatest that a peer remembers of this node */

@@ -130,7 +130,7 @@ void self_check_open(struct cluster *c, const struct cluster_options *options)
 
     s->bugs = options->identity_bugs;
     rng_seed(&s->rng, ~options->seed);
-    if (options->copy_id != c->failover->stepdown.copy_id) /* another log has other positions */
+    if (options->copy_id != c->failover->stepdown.copy_id && !s->is_rolled_back) /* another log has other positions */
         c->conf_version = c->conf_version > WATERMARK_UNVERSIONED ? c->conf_version + 1 : 0;
     else if (c->conf_version == 0 && options->log.generation + options->log.end != 0)
         c->conf_version = WATERMARK_UNVERSIONED;
@@ -165,7 +165,7 @@ static void confirm(struct cluster *c)
     if (c->conf_version < by_clock)
         c->conf_version = by_clock;
     c->is_confirmed = true;
-    s->is_rolled_back = s->was_overtaken = false;
+    s->is_rolled_back = s->may_have_rival = false;
     cluster_changed_durable(c);
     cluster_map_changed(c);
     if (s->found.version != 0 && !cluster_is_large(c))
@@ -244,7 +244,7 @@ void self_check_compare(struct cluster *c, const char *peer, const struct identi
     if (!(watermark_is_behind(&own, remembered) || lacks_own_commit(c, &note->commit)) ||
         identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
         return;
-    s->was_overtaken |= c->is_confirmed;
+    s->may_have_rival |= c->is_confirmed; /* it was running, so a clone must have served */
     if (c->is_confirmed)
         begin_check(c);
     if (remembered->version > own.version)
@@ -252,6 +252,7 @@ void self_check_compare(struct cluster *c, const char *peer, const struct identi
     if (s->is_rolled_back)
         return;
     s->is_rolled_back = true;
+    cluster_changed_durable(c);
     action_log(c, LOG_WARNING,
                "node_rolled_back: node %s remembers a later state of this node, so this directory is an old copy, such as a snapshot. "
                "Its data does not count until it has caught up with another node of its shard",
@@ -269,10 +270,18 @@ void self_check_compare(struct cluster *c, const char *peer, const struct identi
  */
 bool self_check_may_accept_loss(const struct cluster *c)
 {
-    const struct identity_state *s = c->identity;
-    const bool may_have_rival = s->is_rolled_back && (!s->probe.found_myself || s->was_overtaken);
+    return identity_may_act(c) && !c->identity->may_have_rival && !witness_recovery_expects_records(c);
+}
 
-    return identity_may_act(c) && !may_have_rival && !witness_recovery_expects_records(c);
+/* This is saved, because the probe of the next start finds the node at the address that it has now. */
+static void note_other_address(struct cluster *c)
+{
+    struct identity_state *s = c->identity;
+
+    if (!s->is_rolled_back || s->may_have_rival || s->probe.link != CLUSTER_LINK_NONE || s->probe.found_myself)
+        return;
+    s->may_have_rival = true;
+    cluster_changed_durable(c);
 }
 
 static bool has_caught_up(const struct cluster *c)
@@ -528,6 +537,7 @@ void self_check_run(struct cluster *c, enum cluster_event_type type)
         if (self_check_is_misplaced(c))
             begin_probe(c);
     }
+    note_other_address(c);
     if (!c->is_confirmed && !s->is_copy && cluster_features(c) != 0 && (type != CLUSTER_EVENT_MESSAGE || !cluster_is_large(c)))
         review(c);
     keep_found(c, type == CLUSTER_EVENT_START);

@@ -57,6 +57,12 @@ static void start_from_snapshot(unsigned machine, unsigned original)
     world_restart(s.world, machine);
 }
 
+static void kill_and_restart(unsigned node)
+{
+    world_lose(s.world, node, WORLD_KILLED);
+    world_restart(s.world, node);
+}
+
 static void isolate(unsigned node)
 {
     bool side[NODES] = {false};
@@ -121,6 +127,11 @@ START_TEST(clone__that_is_old_does_not_displace_an_original_that_is_down)
     start_from_snapshot(SPARE, EAST);
     sites_run(&s, 3 * (msec_t)SITES_SETTLE_MS);
     ck_assert(status_of(SPARE) == IDENTITY_STATUS_ROLLED_BACK && !serves(SPARE));
+    for (int restart = 0; restart < _i; restart++) { /* its nodes.conf has its own address by now */
+        kill_and_restart(SPARE);
+        sites_run(&s, 3 * (msec_t)SITES_SETTLE_MS);
+        ck_assert(status_of(SPARE) == IDENTITY_STATUS_ROLLED_BACK && !serves(SPARE));
+    }
     world_restart(s.world, EAST);
     expect_master_at(EAST);
     ck_assert_int_eq(status_of(SPARE), IDENTITY_STATUS_COPY);
@@ -174,6 +185,25 @@ START_TEST(rollback__is_found_after_restarts_without_a_network)
     ck_assert(status_of(EAST) == IDENTITY_STATUS_ROLLED_BACK && !serves(EAST));
     sites_command(&s, EAST, CLUSTER_CMD_FAILOVER, "takeover");
     expect_master_at(EAST);
+}
+END_TEST
+
+START_TEST(rollback__to_before_a_replica_was_attached_waits_for_it_after_a_restart_too)
+{
+    sites_meet(&s, EAST_EXTRA, EAST);
+    take_snapshot(EAST);
+    sites_add_replica(&s, EAST_EXTRA, EAST);
+    s.nodes[EAST_EXTRA].offset += 100;
+    outdate_snapshot(EAST);
+    world_lose(s.world, EAST_EXTRA, WORLD_KILLED);
+    start_from_snapshot(EAST, EAST);
+    sites_run(&s, SITES_SETTLE_MS);
+    kill_and_restart(EAST);
+    sites_run(&s, 3 * (msec_t)SITES_SETTLE_MS);
+    ck_assert(status_of(EAST) == IDENTITY_STATUS_ROLLED_BACK && !serves(EAST));
+    world_restart(s.world, EAST_EXTRA);
+    sites_run(&s, 2 * (msec_t)SITES_SETTLE_MS);
+    ck_assert(serves(EAST_EXTRA) && sites_follows(&s, EAST, EAST_EXTRA) && status_of(EAST) == IDENTITY_STATUS_OK);
 }
 END_TEST
 
@@ -346,10 +376,11 @@ int main(void)
     tcase_add_test(tests, clone__stays_out_after_its_original_has_died_until_an_operator_decides);
     tcase_add_test(tests, clone__of_a_frozen_original_waits_for_it);
     tcase_add_loop_test(tests, clone__that_starts_together_with_its_original_leaves_one_node, 0, 8);
-    tcase_add_test(tests, clone__that_is_old_does_not_displace_an_original_that_is_down);
+    tcase_add_loop_test(tests, clone__that_is_old_does_not_displace_an_original_that_is_down, 0, 3);
     tcase_add_test(tests, original__that_thaws_after_its_clone_has_taken_its_place_gives_up);
     tcase_add_loop_test(tests, original__that_thaws_after_its_clone_has_served_and_stopped_waits_for_an_operator, 0, 2);
     tcase_add_test(tests, rollback__is_found_after_restarts_without_a_network);
+    tcase_add_test(tests, rollback__to_before_a_replica_was_attached_waits_for_it_after_a_restart_too);
     tcase_add_test(tests, rollback__of_a_master_to_its_time_as_a_replica_causes_an_ordinary_failover);
     tcase_add_test(tests, rollback__of_a_witness_keeps_it_silent_until_the_others_have_sent_their_promises);
     tcase_add_test(tests, removal__reaches_a_node_that_was_down_and_ends_with_a_meet);
