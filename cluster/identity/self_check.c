@@ -31,8 +31,9 @@
 #include "cluster/sync/term.h"
 
 enum {
-    SILENCE_MS = 2000,  /* how long the check waits for a silent address or node */
-    STRANGERS_MS = 300, /* a running node dials a peer whose link has closed at every tick */
+    SILENCE_MS = 2000,        /* how long the check waits for a silent address or node */
+    STRANGERS_MS = 300,       /* a running node dials a peer whose link has closed at every tick */
+    ALONE_MS = 5 * 60 * 1000, /* machines that start together are up within this time */
     VERSIONS_PER_MS = 1 << 10,
 };
 
@@ -502,18 +503,37 @@ bool self_check_takes_event(struct cluster *c, const struct cluster_event *event
     return true;
 }
 
+/* The only asynchronous master serves unconfirmed for as long as its replicas are down. */
+static bool has_long_served_alone(struct cluster *c)
+{
+    struct identity_state *s = c->identity;
+    const bool is_alone =
+        !c->is_confirmed && identity_may_act(c) && !sync_is_active(c) && node_is_voter(c->myself) && c->ok && !c->failover->stepdown.lost;
+
+    if (!is_alone)
+        s->alone_since = 0;
+    else if (s->alone_since == 0)
+        s->alone_since = c->now;
+    return is_alone && c->now - s->alone_since > ALONE_MS;
+}
+
 /*
  * Rule 5. A master logs expiries and marks while it waits, which could hide a rollback at its next start. So nodes.conf keeps the end of
  * the log that it has found, until it is confirmed or holds a term. The only master serves before that, and keeps the position until it
- * feeds a replica, which would then seem to be ahead of it.
+ * feeds a replica, which would then seem to be ahead of it. If none returns soon, its own writes begin to count, so that a replica with a
+ * few lost bytes cannot undo the work of days.
  */
 static void keep_found(struct cluster *c, bool is_start)
 {
     struct identity_state *s = c->identity;
-    const bool serves = identity_may_act(c) && (sync_is_active(c) ? c->sync->term.phase == TERM_HELD : c->ok && s->has_replicas);
+    const bool has_moved_on = has_long_served_alone(c);
+    const bool serves =
+        has_moved_on || (identity_may_act(c) && (sync_is_active(c) ? c->sync->term.phase == TERM_HELD : c->ok && s->has_replicas));
     const bool waits = c->failover->stepdown.lost || (!c->is_confirmed && !serves);
     const bool keeps = (is_start || s->keeps_found) && node_is_voter(c->myself) && c->conf_version != 0 && waits;
 
+    if (has_moved_on && s->log_end > s->found.log_position)
+        s->found.log_position = s->log_end;
     if (keeps != s->keeps_found)
         cluster_changed_durable(c);
     s->keeps_found = keeps;

@@ -9,6 +9,8 @@
 #include "cluster/region/adoption.h"
 #include "cluster/sync/sync_shard.h"
 
+enum { HISTORY = 1 };
+
 static bool is_west(unsigned node)
 {
     return node >= WEST && node != EAST_EXTRA;
@@ -22,15 +24,19 @@ static void configure(void *context, unsigned node, struct cluster_options *opti
 
     snprintf(options->config.region, sizeof options->config.region, "%s", s->nodes[node].region);
     options->copy_id = s->nodes[node].copy_id;
+    if (s->nodes[node].has_log)
+        options->log = (struct cluster_found_log){.end = s->nodes[node].offset, .histories = {HISTORY}};
 }
 
 static void report(void *context, struct sim_node *n)
 {
     const struct sites *s = context;
     const struct node *master = n->core->myself->master;
-    const struct cluster_replication r = {
+    struct cluster_replication r = {
         .master = master != NULL ? master->id : NULL, .offset = s->nodes[n->index].offset, .whole = true, .link_up = true};
 
+    if (s->nodes[n->index].has_log)
+        r.log = (struct cluster_log){.synced = r.offset, .history = HISTORY};
     world_event(n->world, n->index, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
 }
 

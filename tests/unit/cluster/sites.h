@@ -16,6 +16,7 @@ struct sites {
     struct site_node {
         const char *region;
         uint64_t copy_id, offset;
+        bool has_log;             /* the identity check sees `offset` as the synced end of a log */
         uint8_t keys[SLOT_BYTES]; /* the slots in which it has a key */
         unsigned delivered;       /* messages for subscribers */
         unsigned state_changes;

@@ -243,6 +243,53 @@ START_TEST(rollback__of_a_witness_keeps_it_silent_until_the_others_have_sent_the
 }
 END_TEST
 
+/* ---- The only master, which serves while its replica is down ---- */
+
+enum { ONLY = EAST_EXTRA, ITS_REPLICA = WEST_EXTRA, SHORT_MS = 60 * 1000, LONG_MS = 6 * 60 * 1000 };
+
+static const struct absence {
+    bool is_rollback; /* otherwise a power cut has taken the end of the master's log */
+    msec_t duration_ms;
+    uint64_t written; /* by the master meanwhile; the replica has 1000 bytes that the master lacks */
+    bool restarts;    /* the master, together with its replica */
+    unsigned winner;
+} absences[] = {
+    {true, SHORT_MS, 5000, false, ITS_REPLICA}, {true, SHORT_MS, 5000, true, ITS_REPLICA}, {true, LONG_MS, 10, false, ITS_REPLICA},
+    {true, LONG_MS, 10, true, ITS_REPLICA},     {true, LONG_MS, 5000, false, ONLY},        {true, LONG_MS, 5000, true, ONLY},
+    {false, LONG_MS, 5000, false, ONLY},        {false, LONG_MS, 5000, true, ONLY},
+};
+
+START_TEST(only_master__gives_up_its_own_writes_only_if_they_are_recent_or_fewer)
+{
+    const struct absence *a = &absences[_i];
+
+    for (unsigned i = 0; i < ONLY; i++)
+        world_lose(s.world, i, WORLD_KILLED);
+    s.nodes[ONLY].has_log = s.nodes[ITS_REPLICA].has_log = true;
+    sites_set_region(&s, ITS_REPLICA, "east");
+    sites_command(&s, ONLY, CLUSTER_CMD_ADDSLOTSRANGE, "0 16383");
+    sites_add_replica(&s, ITS_REPLICA, ONLY);
+    sites_run(&s, SITES_SETTLE_MS);
+    take_snapshot(ONLY);
+    if (a->is_rollback)
+        outdate_snapshot(ONLY);
+    sites_command(&s, ITS_REPLICA, CLUSTER_CMD_SAVECONFIG, "");
+    world_lose(s.world, ITS_REPLICA, WORLD_KILLED);
+    s.nodes[ITS_REPLICA].offset += 1000;
+    start_from_snapshot(ONLY, ONLY);
+    sites_run(&s, SITES_SETTLE_MS);
+    ck_assert(serves(ONLY));
+    s.nodes[ONLY].offset += a->written;
+    sites_run(&s, a->duration_ms);
+    if (a->restarts)
+        kill_and_restart(ONLY);
+    world_restart(s.world, ITS_REPLICA);
+    sites_run(&s, 3 * (msec_t)SITES_SETTLE_MS);
+    ck_assert(serves(a->winner) && sites_follows(&s, ONLY + ITS_REPLICA - a->winner, a->winner));
+    ck_assert(identity_has_accepted_rollback(sites_core(&s, ONLY)) == (a->is_rollback && a->winner == ONLY));
+}
+END_TEST
+
 /* ---- Removals ---- */
 
 START_TEST(removal__reaches_a_node_that_was_down_and_ends_with_a_meet)
@@ -383,6 +430,8 @@ int main(void)
     tcase_add_test(tests, rollback__to_before_a_replica_was_attached_waits_for_it_after_a_restart_too);
     tcase_add_test(tests, rollback__of_a_master_to_its_time_as_a_replica_causes_an_ordinary_failover);
     tcase_add_test(tests, rollback__of_a_witness_keeps_it_silent_until_the_others_have_sent_their_promises);
+    tcase_add_loop_test(tests, only_master__gives_up_its_own_writes_only_if_they_are_recent_or_fewer, 0,
+                        sizeof absences / sizeof *absences);
     tcase_add_test(tests, removal__reaches_a_node_that_was_down_and_ends_with_a_meet);
     tcase_add_test(tests, removal__is_not_undone_by_meeting_a_region_that_was_promoted);
     tcase_add_test(tests, removal__by_a_standby_that_was_cut_off_costs_the_active_region_no_node);
