@@ -137,7 +137,7 @@ void self_check_open(struct cluster *c, const struct cluster_options *options)
         c->conf_version = WATERMARK_UNVERSIONED;
     s->found = (struct watermark){c->conf_version, options->log.generation, found_end};
     s->log.history = options->log.histories[0];
-    s->log_end = options->log.end;
+    s->log_end = s->opened_end = options->log.end;
     memcpy(s->histories, options->log.histories, sizeof s->histories);
     snprintf(s->probe.host, sizeof s->probe.host, "%s", node_host(c, c->myself));
     s->probe.bus_port = c->myself->bus_port;
@@ -227,11 +227,20 @@ void self_check_readmit(struct cluster *c)
 
 /* ---- An old copy of this node (rule 7) ---- */
 
-/* A master syncs what it commits, so no power cut explains a log that ends before that. */
+static bool is_only_witness(const struct cluster *c)
+{
+    return c->sync->own->record.witness_count == 1;
+}
+
+/*
+ * A master syncs what it commits, so no power cut explains a log that ends before that. The only witness may have committed beyond the end
+ * that its nodes.conf keeps.
+ */
 static bool lacks_own_commit(const struct cluster *c, const struct sync_commit *commit)
 {
     return successor_is_possible(c) && sync_is_on(c) && sync_is_last_master(c) && sync_is_member(c) &&
-           commit->term_id == c->sync->own->record.origin + c->sync->own->record.term && commit->position > c->identity->found.log_position;
+           commit->term_id == c->sync->own->record.origin + c->sync->own->record.term &&
+           commit->position > (is_only_witness(c) ? c->identity->opened_end : c->identity->found.log_position);
 }
 
 void self_check_compare(struct cluster *c, const char *peer, const struct identity_note *note)
@@ -519,17 +528,17 @@ static bool has_long_served_alone(struct cluster *c)
 
 /*
  * Rule 5. A master logs expiries and marks while it waits, which could hide a rollback at its next start. So nodes.conf keeps the end of
- * the log that it has found, until it is confirmed or holds a term. The only master serves before that, and keeps the position until it
- * feeds a replica, which would then seem to be ahead of it. If none returns soon, its own writes begin to count, so that a replica with a
- * few lost bytes cannot undo the work of days.
+ * the log that it has found, until it is confirmed or other witnesses have given it a term. The only master may serve before that, and
+ * keeps the position until it feeds a replica, which would then seem to be ahead of it. If none returns soon, the writes of an
+ * asynchronous master begin to count, so that a replica with a few lost bytes cannot undo the work of days.
  */
 static void keep_found(struct cluster *c, bool is_start)
 {
     struct identity_state *s = c->identity;
     const bool has_moved_on = has_long_served_alone(c);
-    const bool serves =
-        has_moved_on || (identity_may_act(c) && (sync_is_active(c) ? c->sync->term.phase == TERM_HELD : c->ok && s->has_replicas));
-    const bool waits = c->failover->stepdown.lost || (!c->is_confirmed && !serves);
+    const bool serves = identity_may_act(c) && (sync_is_active(c) ? c->sync->term.phase == TERM_HELD : c->ok);
+    const bool has_peer = s->has_replicas || (sync_is_active(c) && !is_only_witness(c));
+    const bool waits = c->failover->stepdown.lost || !(c->is_confirmed || (serves && has_peer) || has_moved_on);
     const bool keeps = (is_start || s->keeps_found) && node_is_voter(c->myself) && c->conf_version != 0 && waits;
 
     if (has_moved_on && s->log_end > s->found.log_position)

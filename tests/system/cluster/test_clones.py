@@ -413,6 +413,31 @@ def rollback_served_alone() -> None:
             true(b"longer" in saved.read_bytes(), "the master has saved its own write")
 
 
+@test("a rolled-back synchronous master that has served as its own only witness stops when its replica returns, also after a restart")
+def rollback_of_only_witness() -> None:
+    with shard(2, True) as (master, replica):
+        wait_for_replicas([serving_master([master]), replica])
+        must(master, "CLUSTER", "SAVECONFIG")
+        snapshot = snapshot_of(master)
+        must(master, "SET", "key", "acknowledged")
+        end = int(field(master, "master_repl_offset"))
+        wait_until(lambda: saved_position(replica, master) >= end, 60, "the replica has saved the master's position")
+        replica.kill()
+        roll_back(master, snapshot)
+        must(master.start(), "CONFIG", "SET", "sync-replica-timeout", 100)
+        wait_field(master, "sync_members", "1")
+        must(serving_master([master]), "SET", "longer", "x" * 1000)
+        master.restart()
+        serving_master([master])
+        replica.start()
+        wait_field(master, "node_identity", "rolled_back")
+        must(replica, "SYNCSET", "RESET")
+        equal(ask(serving_master([replica]), "GET", "key"), "acknowledged")
+        wait_field(master, "master_link_status", "up")
+        saved, = Path(master.folder).glob("lost-writes-*.resp")
+        true(b"longer" in saved.read_bytes(), "the master has saved its own write")
+
+
 @test("a replica saves the end of its log if a rollback that nobody has noticed has left other bytes in its master's")
 def rollback_unnoticed() -> None:
     with shard(3, False) as nodes:
