@@ -66,18 +66,23 @@ static bool outranks(const struct identity_note *a, const struct identity_note *
     return has_flag(a, IDENTITY_CHECKED) != has_flag(b, IDENTITY_CHECKED) ? has_flag(a, IDENTITY_CHECKED) : a->run > b->run;
 }
 
+static bool follows_own_replica(const struct cluster *c, const struct node *n, const struct codec_header *h)
+{
+    const struct node *master = h->master[0] != '\0' ? node_find(c, h->master) : NULL;
+
+    return !node_is_voter(n) && master != NULL && master->master == n;
+}
+
 /*
  * Whether this header would take the role, the epoch or slots from a node that is known as a master. A node whose slots are not known here
  * counts as a master if it claims to follow one of its own replicas.
  */
 static bool contradicts_map(const struct cluster *c, const struct node *n, const struct codec_header *h)
 {
-    const struct node *master = h->master[0] != '\0' ? node_find(c, h->master) : NULL;
-
     if (cluster_is_group(c))
         return false;
     if (!node_is_voter(n))
-        return master != NULL && master->master == n;
+        return follows_own_replica(c, n, h);
     return h->master[0] != '\0' || h->config_epoch < n->config_epoch || memcmp(h->slots, n->slots, SLOT_BYTES) != 0;
 }
 
@@ -100,8 +105,11 @@ static enum identity_verdict judge(const struct cluster *c, const struct node *n
 {
     const struct identity_note *admitted = &n->identity.note;
 
+    /* This node's own map may have been too old to show the contradiction when it admitted the process. */
     if (l->identity.run != 0 && l->identity.run == admitted->run)
-        return IDENTITY_ADMITTED;
+        return !has_flag(admitted, IDENTITY_CONFIRMED) && follows_own_replica(c, n, h) && is_outdated(c, n, h, admitted)
+                   ? IDENTITY_OUTDATED
+                   : IDENTITY_ADMITTED;
     if (l->identity.run != 0 && note->run == 0) /* only a note can admit a process that has been refused or replaced */
         return IDENTITY_UNDECIDED;
     /* A process sends no note to a peer of which its nodes.conf has no watermark. The refusal makes it send one. */

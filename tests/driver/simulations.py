@@ -140,6 +140,7 @@ RUNS = [
     Run("an old nodes.conf is not believed because its first PING has no identity note", "--sync --clones --seed 97"),
     Run("a replica does not stand against its master by a failure that its nodes.conf still lists", "--sync --clones --seed 566"),
     Run("a clone finds the peers that had moved before its snapshot", "--sync --clones --seed 1068"),
+    Run("a witness with an old map gives up a rolled-back master that it has admitted", "--sync --clones --seed 114"),
     Run("a standby node does not lead by a record that arrives before its activation", "--regions --group --seed 34"),
     Run("the planner removes an empty master that has a replica", "--planner --seed 517542119"),
     Run("a replaced master that votes keeps the promises", "--failover --seeds 7042200..7042219"),
