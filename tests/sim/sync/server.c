@@ -92,6 +92,7 @@ void server_configure(struct server *s, struct cluster_options *options)
         outbreak_configure(scene, s->index, &options->config);
     if (scene->regions.on)
         regions_configure(s, options);
+    s->p.found_size = s->log.size;
     s->p.config = options->config;
     s->p.master = NOBODY;
 }
@@ -119,8 +120,9 @@ void server_crashed(struct server *s)
 
     if (scene->blackout || scene_one_in(scene, 2)) {
         size_t kept = scene_one_in(scene, 2) ? 0 : scene_below(scene, s->log.size - s->log.synced + 1);
+        const size_t found = s->p.found_size < s->log.size ? s->p.found_size : s->log.size;
 
-        journal_truncate(&s->log, s->log.synced + kept);
+        journal_truncate(&s->log, s->log.synced + kept > found ? s->log.synced + kept : found);
         s->history = 0;
     } else {
         master_reset(s);

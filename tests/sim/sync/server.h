@@ -48,6 +48,7 @@ struct uplink {
 
 /* What ends with the process. */
 struct process {
+    size_t found_size; /* of the log at the start, which syncs it */
     struct cluster_config config;
     struct sync_view view;
     bool has_role;
