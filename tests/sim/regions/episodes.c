@@ -417,6 +417,17 @@ static void play_abandoned_promotion(struct scene *scene)
     conditions_await(scene, "a removed region has returned", SETTLE_MS, conditions_serving);
 }
 
+/* A promotion during slot moves can split a shard. The operator must then add a machine, which the simulator does not have. */
+static bool has_too_few_standby_nodes(struct scene *scene)
+{
+    const struct generation *newest = scene->regions.audit.newest;
+    unsigned masters = 0;
+
+    for (const struct server *s = scene->servers; s < scene->servers + scene->layout.nodes; s++)
+        masters += server_is_up(s) && server_core(s)->generation == newest->number && node_is_voter(server_core(s)->myself);
+    return masters > regions_size(scene, 1 - newest->region);
+}
+
 void episodes_play(struct scene *scene)
 {
     static const struct episode {
@@ -446,6 +457,10 @@ void episodes_play(struct scene *scene)
 
         scene_log(scene, 0, "the next episode is %s", episode->name);
         episode->play(scene);
+        if (has_too_few_standby_nodes(scene)) {
+            conditions_await(scene, episode->name, SETTLE_MS, conditions_active_settled);
+            return;
+        }
         settle(scene, episode->name);
     }
     if (!scene->checker.failed && scene_one_in(scene, 2))
