@@ -72,13 +72,14 @@ bool inspection_has_archive(const struct inspection *in)
 /* A replica that may not fail over never joins the in-sync set, but is a copy all the same. */
 bool inspected_is_complete(const struct inspected *n)
 {
-    if (!n->seen->answered || info_text_is(n->info, "loading", "1") || info_text_is(n->info, "damaged", "1") ||
-        info_text_is(n->info, "data_loss_detected", "1"))
+    if (!n->seen->answered || info_text_is(n->info, "loading", "1") || info_text_is(n->info, "damaged", "1"))
+        return false;
+    if (n->seen->row.is_standby && n->master != n) /* it could be promoted without a link, and if its master has lost data */
+        return info_text_number(n->info, "region_data_time_ms") > 0;
+    if (info_text_is(n->info, "data_loss_detected", "1"))
         return false;
     if (n->master == n)
         return true;
-    if (n->seen->row.is_standby) /* it could be promoted even without a link */
-        return info_text_number(n->info, "region_data_time_ms") > 0;
     if (inspected_is_synchronous(n) && !n->seen->row.never_fails_over && !info_text_is(n->info, "sync_is_member", "1"))
         return false;
     return info_text_is(n->info, "master_link_status", "up");

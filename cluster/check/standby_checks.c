@@ -10,6 +10,7 @@ struct copies {
     unsigned all, complete, electable;
     uint64_t needed; /* their own sync-min-copies */
     bool are_spread;
+    bool report_loss; /* a complete one has found that its master lacks data */
 };
 
 static struct copies copies_of(const struct inspection *in, const struct inspected *master)
@@ -25,6 +26,7 @@ static struct copies copies_of(const struct inspection *in, const struct inspect
             continue;
         first = first != NULL ? first : n;
         c.complete++;
+        c.report_loss |= info_text_is(n->info, "data_loss_detected", "1");
         c.electable += !n->seen->row.never_fails_over;
         c.are_spread |= !inspected_share_zone(first, n);
         if (info_text_number(n->info, "sync_min_copies") > c.needed)
@@ -81,12 +83,17 @@ void check_standby_copy(struct inspection *in, const struct inspected *n)
     static const struct advice add = {FINDING_WARNING, "Add a node of the standby region with `cairn-cluster add`."};
     static const struct advice wait = {FINDING_WARNING, "Bring the shard's standby nodes back, and let their full sync end."};
     static const struct advice behind = {FINDING_WARNING, "See \"When the standby falls behind\" in docs/regions.md."};
+    static const struct advice last = {FINDING_CRITICAL,
+                                       "Unless an active replica has the data, promote the standby. Accepting the loss would empty it. "
+                                       "See \"If a shard of the active region has lost its data\" in docs/regions.md."};
     const struct copies copies = copies_of(in, n);
 
     if (copies.all == 0)
         inspection_report(in, n, add, "The shard has no standby copy, so the standby cannot be promoted.");
     else if (copies.complete == 0)
         inspection_report(in, n, wait, "The shard has no standby copy that is known to be complete.");
+    else if (copies.report_loss || info_text_is(n->info, "data_loss_detected", "1"))
+        inspection_report(in, n, last, "The shard's master has lost data, but the standby still has a complete copy.");
     else if (census_standby_lag(in->census, n->seen) > (double)in->options->standby_lag_s)
         inspection_report(in, n, behind, "The shard's standby is more than %" PRIu64 " s behind.", in->options->standby_lag_s);
 }

@@ -135,6 +135,25 @@ static unsigned name_members(const struct group_report *r, bool connected, const
     return count;
 }
 
+/* A node that has just lost its directory knows the standby only from its list. */
+static bool has_standby(const struct cluster *c)
+{
+    for (unsigned i = 0; i < c->group->contact_count; i++)
+        if (contact_is_standby(c, &c->group->contacts[i]))
+            return true;
+    return c->standby_count > 0;
+}
+
+static void explain_loss(const struct cluster *c, struct buf *out)
+{
+    buf_append_format(out, "%sNo known node has all acknowledged writes.", out->size > 0 ? " " : "");
+    if (has_standby(c))
+        buf_append_str(out, " To recover them from the standby, stop the active region and run cairn-cluster promote.");
+    buf_append_str(out, " If they are lost for good, send SYNCSET RESET to the node with the newest data.");
+    if (has_standby(c))
+        buf_append_str(out, " That overwrites the standby too.");
+}
+
 static void explain_minority(const struct cluster *c, const struct group_report *r, struct buf *out)
 {
     const struct sync_record *record = group_record(c);
@@ -148,15 +167,7 @@ static void explain_minority(const struct cluster *c, const struct group_report 
         return;
     buf_append_str(out, " Too many nodes have lost their directories.");
     if (name_members(r, true, " To continue, send SYNCSET RESET to one node only: ", out) == 0)
-        buf_append_str(out, " To continue, send SYNCSET RESET to the node with the newest data.");
-}
-
-static void explain_loss(const struct cluster *c, struct buf *out)
-{
-    buf_append_str(out, "No known node has all acknowledged writes. ");
-    if (c->standby_count > 0)
-        buf_append_str(out, "To recover them from the standby, stop the active region and run cairn-cluster promote. ");
-    buf_append_str(out, "If they are lost for good, send SYNCSET RESET to the node with the newest data.");
+        explain_loss(c, out);
 }
 
 static void explain_outage(const struct cluster *c, const struct group_report *r, struct buf *out)

@@ -105,6 +105,8 @@ static const struct {
     {"xy", {"region_lag_seconds:-1", "region_lag_seconds:61", "WARNING standby: The shard's standby is more than 60 s behind."}},
     {"-", {"", "", "The shard has no standby copy, so"}},
     {"xy", {"", "region_data_time_ms:0", "no standby copy that is known to be complete"}},
+    {"xy", {"", "data_loss_detected:1", "CRITICAL standby: The shard's master has lost data, but the standby still has"}},
+    {"xy", {"data_loss_detected:1", "", "CRITICAL standby: The shard's master has lost data, but the standby still has"}},
     {"xy", {"", "master_link_status:down", "WARNING standby: The replica has no link"}},
     {"-", {"", "role:master\r\ndb0:keys=1", "has keys of a shard that"}},
     {"x!", {"", "", "a majority of the 2 standby nodes"}},

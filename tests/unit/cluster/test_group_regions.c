@@ -184,6 +184,18 @@ START_TEST(active_region__replaces_a_wiped_master_without_the_standby)
 }
 END_TEST
 
+START_TEST(active_region__that_has_lost_all_directories_points_to_the_standby)
+{
+    start("abcdef");
+    net_wipe(&net, "abc");
+    start("abc");
+    for (unsigned host = A; host < D; host++) {
+        assert_contains(net_report(&net, host).waiting_for, "run cairn-cluster promote");
+        assert_contains(net_report(&net, host).waiting_for, "That overwrites the standby too.");
+    }
+}
+END_TEST
+
 START_TEST(standby__takes_over_neither_by_itself_nor_by_failover_or_reset)
 {
     const struct group_failover to_d = {.host = "d", .port = 1};
@@ -276,6 +288,7 @@ int main(void)
     tcase_add_test(tests, founding__is_refused_if_a_node_is_not_in_its_listed_region);
     tcase_add_test(tests, standby__joins_a_running_group_once_the_list_names_the_regions);
     tcase_add_test(tests, active_region__replaces_a_wiped_master_without_the_standby);
+    tcase_add_test(tests, active_region__that_has_lost_all_directories_points_to_the_standby);
     tcase_add_test(tests, standby__takes_over_neither_by_itself_nor_by_failover_or_reset);
     tcase_add_test(tests, activation__gives_the_new_region_its_own_failover);
     tcase_add_test(tests, activation__outranks_the_terms_that_the_old_region_has_won_since);
