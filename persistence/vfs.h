@@ -43,7 +43,7 @@ struct vfs {
     enum err (*list)(void *context, const char *dir, vfs_each *each, void *each_context); /* plain files, any order */
     enum err (*sync_dir)(void *context, const char *dir);
     enum err (*free_space)(void *context, const char *dir, uint64_t *bytes);
-    msec_t (*now_ms)(void *context);        /* unix time, a few milliseconds coarse, cheap */
+    msec_t (*now_ms)(void *context);        /* unix time */
     uint64_t (*monotonic_us)(void *context);
     /* A text that is the same as long as the machine has not restarted: what was written is then still there. */
     void (*boot)(void *context, char out[VFS_BOOT_MAX]);

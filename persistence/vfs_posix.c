@@ -4,6 +4,7 @@
 #include "persistence/vfs.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/folder.h"
 #include "base/spool.h"
 
@@ -195,11 +196,8 @@ static enum err posix_free_space(void *context, const char *dir, uint64_t *bytes
 
 static msec_t posix_now_ms(void *context)
 {
-    struct timespec t;
-
     (void)context;
-    clock_gettime(CLOCK_REALTIME_COARSE, &t);
-    return (msec_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+    return clock_ms(CLOCK_REALTIME);
 }
 
 static uint64_t posix_monotonic_us(void *context)

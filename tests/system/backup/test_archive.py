@@ -15,7 +15,7 @@ from harness.snapshots import Repository, archived, archiving, digest, flipped, 
 SEED = seed(29)
 INSTANTS = 20
 HOUR = 3600
-APART_S = 0.02                      # the log's clock is some milliseconds coarse
+APART_S = 0.02                      # the log counts whole milliseconds
 
 
 def segments(repository: Repository) -> list[str]:

@@ -124,7 +124,7 @@ def _() -> None:
                 instants.append((time.time() + 0.001, least))
             chain.stop = True
             chain.join()
-            time.sleep(0.02)                                      # the log's clock is some milliseconds coarse
+            time.sleep(0.02)                                      # the log counts whole milliseconds
             for node in cluster.nodes:
                 with node.connect() as c:
                     c.must("FLUSHALL")

@@ -14,7 +14,7 @@ from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
 
 FAR = 4102444800000                 # 2100-01-01
-APART_S = 0.03                      # the log's clock is some milliseconds coarse
+APART_S = 0.03                      # the log counts whole milliseconds
 TAGS = [f"t{i}" for i in range(24)]
 
 

@@ -6,7 +6,7 @@ from harness.server import Server
 from harness.snapshots import Repository, utc
 
 KEYS = [f"key:{i}" for i in range(600)]
-APART_S = 0.02                      # the log's clock is some milliseconds coarse
+APART_S = 0.02                      # the log counts whole milliseconds
 
 
 def masters(nodes: list[Server]) -> list[Server]:

@@ -6,6 +6,7 @@
 #include "wal_help.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "tests/unit/suite.h"
 
 #include <check.h>
@@ -233,6 +234,19 @@ START_TEST(wal__writes_on_while_the_next_file_is_created_and_does_without_it)
 }
 END_TEST
 
+/* Otherwise a restore to the moment before a mistake could include the mistake. */
+START_TEST(wal__has_a_clock_that_is_never_behind_a_clients)
+{
+    const msec_t end_ms = clock_steady_ms() + 30; /* several ticks of the kernel */
+
+    while (clock_steady_ms() < end_ms) {
+        const msec_t before_ms = clock_ms(CLOCK_REALTIME);
+
+        ck_assert_int_ge(vfs_posix()->now_ms(vfs_posix()->context), before_ms);
+    }
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -243,5 +257,6 @@ int main(void)
     tcase_add_test(tests, wal__syncs_every_second_by_itself);
     tcase_add_test(tests, wal__does_not_sync_by_itself_under_no);
     tcase_add_loop_test(tests, wal__writes_on_while_the_next_file_is_created_and_does_without_it, 0, SPARE_FATES);
+    tcase_add_test(tests, wal__has_a_clock_that_is_never_behind_a_clients);
     return suite_run("wal_threads", tests);
 }
