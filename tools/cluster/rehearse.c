@@ -62,7 +62,8 @@ static enum err require_answer(struct rehearsal *r, const struct census_node *n)
     if (n->answered)
         return OK;
     if (!r->begins && n->row.has_lost_address) {
-        session_complain("warning: %s has lost its data directory, so replace it", NET_ENDPOINT_TEXT(&n->endpoint));
+        session_complain("warning: %s has lost its data directory. Replace it if cairn-cluster check still reports it",
+                         NET_ENDPOINT_TEXT(&n->endpoint));
         return OK;
     }
     return err_set(ERR_IO, "%s does not answer (%s). %s", NET_ENDPOINT_TEXT(&n->endpoint), n->problem,
