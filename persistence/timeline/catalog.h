@@ -57,7 +57,11 @@ struct catalog_backup {
     size_t *histories; /* by node */
     size_t owner;
     bool partial; /* of one shard of a cluster that has more */
-    bool superseded; /* it was taken in a region that had been replaced */
+    bool superseded; /* it is never the latest: it was taken in a region that had been replaced, or is outdated */
+    /* Its data may be older than its time (stale.h). */
+    bool may_lag;
+    bool outdated;      /* an earlier backup has newer data */
+    msec_t replaced_ms; /* when the first of its shards had got another master; 0: none had */
 };
 
 enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT, CATALOG_DISCARDED };

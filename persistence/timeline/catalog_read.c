@@ -10,6 +10,7 @@
 #include "persistence/timeline/inherited.h"
 #include "persistence/timeline/owners.h"
 #include "persistence/timeline/removed.h"
+#include "persistence/timeline/stale.h"
 #include "persistence/wal_reader.h"
 
 #include <inttypes.h>
@@ -358,6 +359,7 @@ enum err catalog_read_with(struct stored r, struct catalog_options o, struct cat
     if (removed_find(c) != OK && c->log_damage == NULL)
         c->log_damage = error_copy();
     replaced_runs_shorten(c);
+    stale_find(c);
     if (o.ignored_generation != 0 && !has_discarded(c, o.ignored_generation)) {
         catalog_free(c);
         return err_set(ERR_INVALID, "the repository shows no promotion that began generation %" PRIu64, o.ignored_generation);

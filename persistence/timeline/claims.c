@@ -10,6 +10,7 @@
  * (4) When another region becomes active, the runs of the former one end, and their claims lose against all later ones, whatever their
  *     epochs are (generations.h).
  * (5) So do the claims of a master that has been removed from the cluster (removed.h).
+ * (6) A master that goes on archiving after its successor has been backed up claims nothing, even if that successor archives no more.
  */
 #include "persistence/timeline/claims.h"
 
@@ -17,6 +18,7 @@
 #include "base/timestamp.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/owners.h"
 #include "persistence/timeline/takeover.h"
 
 #include <stdlib.h>
@@ -414,6 +416,31 @@ static void slot_settle(struct claims *c, unsigned slot)
                  "slot %u was being moved key by key to a master whose log of that time is not archived", slot);
 }
 
+/* A backup of a replaced master does not end a gap. */
+static bool ends_before(const struct catalog_run *r, const struct catalog_backup *b)
+{
+    return r->run.reached_ms < (b->replaced_ms != 0 ? b->replaced_ms : b->manifest.time_ms);
+}
+
+/* Rule 6. A successor whose archive goes on after the backup has a claim with an epoch, which decides instead. */
+static bool has_silent_successor(const struct claims *c, const struct catalog_run *r, const struct catalog_backup *b)
+{
+    const struct catalog *all = c->catalog;
+    lsn_t end;
+
+    for (size_t node = 0; node < b->manifest.count; node++) {
+        const size_t history = b->histories[node];
+        const struct catalog_run *last = all->histories[history].last_run;
+
+        if (history == r->history || (last != NULL && (!ends_before(last, b) || is_removed(c, last))))
+            continue;
+        if (catalog_descends(all, history, r->history, &end) &&
+            owners_root_since_reset(all, history) == owners_root_since_reset(all, r->history))
+            return catalog_base_in(all, r->history, b) == NULL;
+    }
+    return false;
+}
+
 const struct slot_owners *claims_at(struct claims *c, const struct catalog_backup *b, msec_t time_ms, struct lacks *lacks)
 {
     const struct catalog *all = c->catalog;
@@ -425,7 +452,7 @@ const struct slot_owners *claims_at(struct claims *c, const struct catalog_backu
     for (int pass = 0; pass < 2; pass++)
         for (size_t i = 0; i < all->run_count; i++) {
             const struct catalog_run *r = &all->runs[i];
-            bool counts = all->histories[r->history].owner == c->owner && r->run.reached_ms >= b->manifest.time_ms;
+            bool counts = all->histories[r->history].owner == c->owner && !ends_before(r, b) && !has_silent_successor(c, r, b);
 
             if (pass == 0 && (back || !counts))
                 cursor_reset(&c->cursors[i]);

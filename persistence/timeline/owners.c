@@ -120,6 +120,20 @@ static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t
     return found_ms;
 }
 
+/* A master that has archived nothing may be known only from a backup that was taken after it had been replaced. */
+static void start_before_successor(struct catalog *c, size_t history)
+{
+    msec_t before_ms = c->histories[history].started_ms;
+
+    for (size_t i = history; before_ms != 0 && c->histories[i].parent != CATALOG_NONE; i = c->histories[i].parent) {
+        struct catalog_history *parent = &c->histories[c->histories[i].parent];
+
+        before_ms--;
+        if (parent->last_run == NULL && parent->started_ms > before_ms)
+            parent->started_ms = before_ms;
+    }
+}
+
 /* The archiver notices a promotion up to a second late, so the first write may be earlier than the notes say. */
 static void starts_refine(struct grouping *g)
 {
@@ -131,6 +145,8 @@ static void starts_refine(struct grouping *g)
         if (written_ms != 0 && written_ms < h->started_ms)
             h->started_ms = written_ms;
     }
+    for (size_t i = 0; i < g->c->history_count; i++)
+        start_before_successor(g->c, i);
 }
 
 /* The last position that two related histories have in common. */
@@ -211,9 +227,19 @@ static bool has_left_cluster(const struct catalog_history *h)
 }
 
 /* A cluster decides by itself which master goes on, even if the one that it replaced had writes that are lost. */
-static bool is_cluster_failover(const struct catalog_history *old, const struct catalog_history *young)
+static bool is_cluster_failover(const struct catalog *c, size_t earlier, const struct catalog_history *young)
 {
-    return old->last_run != NULL && young->last_run != NULL && peers_knew(old->last_run, young->last_run->notes.node);
+    const struct catalog_history *old = &c->histories[earlier];
+
+    if (young->last_run == NULL)
+        return false;
+    if (old->last_run != NULL)
+        return peers_knew(old->last_run, young->last_run->notes.node);
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        for (size_t node = 0; b->damage == NULL && b->manifest.cluster && node < b->manifest.count; node++)
+            if (b->histories[node] == earlier)
+                return peers_knew(young->last_run, b->manifest.nodes[node].id);
+    return false;
 }
 
 /* A history names only its last ancestors, so after many failovers between two backups only the id of their group relates them. */
@@ -255,7 +281,7 @@ static void join_successors(struct grouping *g, const size_t *order, size_t coun
         }
         if (before == CATALOG_NONE || group_of(g, before) == group_of(g, order[i]))
             continue;
-        if (!has_left_cluster(young) && !is_cluster_failover(&g->c->histories[before], young) && ran_side_by_side(g, before, order[i]))
+        if (!has_left_cluster(young) && !is_cluster_failover(g->c, before, young) && ran_side_by_side(g, before, order[i]))
             g->beside[order[i]] = before;
         else
             join(g, order[i], before);

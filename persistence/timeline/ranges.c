@@ -24,11 +24,18 @@ static int by_time(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
+/* A replaced master that stays idle keeps the data with which its successor began. */
+static bool is_later_base(const struct catalog *c, const struct catalog_backup *b, size_t owner)
+{
+    return b->damage == NULL && b->owner == c->owners[owner].from && b->manifest.time_ms > c->owners[owner].started_ms &&
+           catalog_is_continued_by(c, b, owner);
+}
+
 static void moments_collect(const struct catalog *c, size_t owner, struct buf *out)
 {
     moment_add(out, c->owners[owner].seen_ms + 1);
     for (size_t i = 0; i < c->backup_count; i++)
-        if (c->backups[i].owner == owner) {
+        if (c->backups[i].owner == owner || is_later_base(c, &c->backups[i], owner)) {
             moment_add(out, c->backups[i].manifest.time_ms);
             moment_add(out, c->backups[i].manifest.time_ms + 1);
         }

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "persistence/timeline/ranges.h"
+#include "persistence/timeline/stale.h"
 
 #include <stdlib.h>
 
@@ -29,9 +30,14 @@ static bool take_complete(struct judge *judge, const struct question *q, struct 
     return left;
 }
 
+/* A source without a moment is a node of this backup or of an earlier one. */
 static size_t shard_of(const struct catalog *c, const struct catalog_backup *b, const struct source *s)
 {
-    return catalog_root(c, s->until.wanted ? s->history : b->histories[s->node - b->manifest.nodes]);
+    for (size_t i = (size_t)(b - c->backups) + 1; !s->until.wanted && i-- > 0;)
+        for (size_t node = 0; node < c->backups[i].manifest.count; node++)
+            if (s->node == &c->backups[i].manifest.nodes[node])
+                return catalog_root(c, c->backups[i].histories[node]);
+    return catalog_root(c, s->history);
 }
 
 /* The ranks after those of the backup's nodes. */
@@ -70,14 +76,22 @@ static void order(const struct catalog *c, const struct catalog_backup *b, struc
 enum err salvage_find(const struct catalog *c, size_t owner, const struct question *q, struct salvage *out)
 {
     struct judge *judge = judge_new(c, owner);
+    struct question earlier = {.backup = q->backup};
     msec_t *moments;
     bool left;
 
     memset(out, 0, sizeof *out);
     left = take_complete(judge, q, out);
-    for (size_t i = ranges_moments(c, owner, &moments); left && i-- > 0 && moments[i] > q->backup->manifest.time_ms;)
-        if (moments[i] <= q->until.time_ms)
-            left = take_complete(judge, &(struct question){.backup = q->backup, .until = until_time(moments[i] - 1)}, out);
+    for (size_t i = ranges_moments(c, owner, &moments); left && i-- > 0;) {
+        if (moments[i] > q->until.time_ms)
+            continue;
+        earlier.until = until_time(moments[i] - 1);
+        if (moments[i] <= stale_first_ms(earlier.backup)) /* only a backup that may lag can lack its own moment */
+            earlier.backup = earlier.backup->may_lag ? sources_backup_before(c, owner, &earlier.until, 0) : NULL;
+        if (earlier.backup == NULL)
+            break;
+        left = take_complete(judge, &earlier, out);
+    }
     free(moments);
     judge_free(judge);
     if (left) {

@@ -5,6 +5,7 @@
  *
  *   sync-replication yes|no
  *   sync-min-copies <number>
+ *   replica yes                if the node was one
  *   group-id <40 hex>          these two only in a replica group
  *   group-name <name>
  *   generation <number>        these two only in an active region
@@ -23,7 +24,7 @@ enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
 
 /* Zeroed: the backup does not record them. */
 struct settings {
-    bool known, synchronous;
+    bool known, synchronous, is_replica;
     uint64_t min_copies;
     struct archive_generation generation;
     char group_id[SETTINGS_GROUP_ID_SIZE], group_name[SETTINGS_GROUP_NAME_SIZE]; /* "": not in a group */

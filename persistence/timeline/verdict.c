@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "persistence/timeline/claims.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/stale.h"
 #include "persistence/timeline/takeover.h"
 #include "persistence/timeline/way.h"
 
@@ -261,7 +262,7 @@ static void find_state(struct judge *j, const struct question *q, struct sources
 
     if (q->node > 0) {
         find_by_node(j, q, q->node - 1, out);
-    } else if (q->until.time_ms == m->time_ms && q->backup->owner == j->owner && !q->until.before_entry) {
+    } else if (stale_is_exact(q->backup, q->until.time_ms) && q->backup->owner == j->owner && !q->until.before_entry) {
         for (size_t node = 0; node < m->count; node++)
             (void)sources_add(out, m, &m->nodes[node]);
     } else if (verdict_knows_slots(j, q->backup)) {

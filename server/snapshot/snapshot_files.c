@@ -218,6 +218,8 @@ static enum err write_settings(struct node *n, const char *dir)
 
     snprintf(text, sizeof text, "sync-replication %s\nsync-min-copies %d\n", repl_sync_is_on(node_replication(n)) ? "yes" : "no",
              (int)config_int(node_config(n), "sync-min-copies"));
+    if (node_is_replica(n))
+        snprintf(text + strlen(text), sizeof text - strlen(text), "replica yes\n");
     if (node_is_group(n)) {
         group_view_get(n, &view);
         snprintf(text + strlen(text), sizeof text - strlen(text), "group-id %s\ngroup-name %s\n", view.id, view.name);

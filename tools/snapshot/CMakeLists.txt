@@ -49,6 +49,7 @@ add_executable(cairn-snapshot
     restore/slots.c
     restore/steps.c
     backup/backup.c
+    backup/currency.c
     backup/fetch.c
     backup/pause.c
     backup/replicas.c

@@ -416,12 +416,39 @@ static void step_down(struct life *l, struct region *r, unsigned shard)
     archive(l, r, &r->shards[shard]);
 }
 
+/* A backup job still has the address of a replaced master. Only the successor's archive or backup can show that. */
+static void back_up_replaced(struct life *l, unsigned shard, const struct shard *replaced)
+{
+    struct region stale;
+
+    if (l->active.shards[shard].cannot_archive || !uses_repository(l, &l->active))
+        return;
+    tell(l, &l->active, "backup of the replaced master of shard", shard);
+    pass(l, 2);
+    archive(l, &l->active, &l->active.shards[shard]);
+    if (below(l, 2) == 0)
+        back_up(l, &l->active);
+    stale = l->active;
+    stale.shards[shard] = *replaced;
+    back_up(l, &stale);
+    l->now_ms--; /* the backup's own moment is the one that could go wrong */
+    remember(l);
+    if (!l->o.archive_faults || l->o.group || replaced->term->notes.stepped_down)
+        return;
+    tell(l, &l->active, "only the replaced master archives in shard", shard);
+    l->active.shards[shard].cannot_archive = true;
+    pass(l, 2);
+    stale.shards[shard].down = false;
+    archive(l, &stale, &stale.shards[shard]);
+}
+
 static void fail_over(struct life *l, struct region *r)
 {
     enum { HANDOVER, CRASH, CUT_OFF, KINDS };
     static const char *const names[KINDS] = {"handover in shard", "crash in shard", "cut-off replica in shard"};
     const unsigned shard = r->owner[below(l, LIFE_RANGES)], kind = below(l, KINDS);
     const struct shard replica = r->shards[shard];
+    struct shard master;
 
     tell(l, r, names[kind], shard);
     if (kind == CUT_OFF)
@@ -430,9 +457,12 @@ static void fail_over(struct life *l, struct region *r)
         step_down(l, r, shard);
     r->shards[shard].down = true;
     pass(l, kind == HANDOVER ? 0 : 2);
+    master = r->shards[shard];
     r->shards[shard] = replica;
     term_begin(l, r, shard, kind != CRASH);
     remember(l);
+    if (r == &l->active && below(l, 3) == 0)
+        back_up_replaced(l, shard, l->o.group ? &replica : &master); /* a group backs up only committed writes */
 }
 
 /* All nodes of a shard return empty, and an operator accepts that. A group then needs a backup, which is a fault of its archive. */
@@ -476,12 +506,15 @@ static void local_events(struct life *l, struct region *r, unsigned count)
 static void take_over_and_remove(struct life *l)
 {
     struct region *r = &l->active;
-    const unsigned shard = r->owner[below(l, LIFE_RANGES)];
+    const unsigned range = below(l, LIFE_RANGES), shard = r->owner[range];
 
     tell(l, r, "test takeover in shard", shard);
     archive_all(l, r);
     l->other = *r;
     term_begin(l, &l->other, shard, true);
+    l->now_ms++;
+    append(l, &r->shards[shard], cause_mark(CAUSE_CLIENT), range, &(struct change){31, 1}); /* only a write shows that it has gone on */
+    remember(l);
     pass(l, 1 + below(l, 3));
     archive(l, &l->other, &l->other.shards[shard]);
     r->replaced[2 * shard + l->other.shards[shard].master]++;

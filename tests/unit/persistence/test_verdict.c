@@ -100,7 +100,7 @@ static void check_salvage(struct trial *t, const struct question *q)
     uint64_t data[LIFE_RANGES] = {0};
     struct salvage s;
 
-    ck_assert_int_eq(salvage_find(t->catalog, t->owner, q, &s), OK);
+    require(t, salvage_find(t->catalog, t->owner, q, &s) == OK, "a restore is refused", q->until.time_ms, "even an incomplete one");
     ck_assert_uint_eq(restore(t, &s.sources, data), (1u << LIFE_RANGES) - 1);
     for (size_t range = 0; range < LIFE_RANGES; range++) {
         msec_t as_of_ms = s.as_of_ms[range * LIFE_RANGE_SLOTS];

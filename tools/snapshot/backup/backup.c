@@ -14,7 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
-#include "persistence/timeline/generations.h"
+#include "tools/snapshot/backup/currency.h"
 #include "tools/snapshot/backup/fetch.h"
 #include "tools/snapshot/backup/pause.h"
 #include "tools/snapshot/backup/replicas.h"
@@ -362,27 +362,6 @@ static enum err warn_of_missing_archives(const struct backup *b)
     return OK;
 }
 
-/* A region that is cut off cannot know that the other one has been promoted, but the repository may. */
-static enum err region_check(const struct backup *b)
-{
-    const struct stored stored = repository_stored(b->fetch.repository);
-    struct settings settings;
-    struct catalog *c;
-    enum err e = OK;
-
-    if (stored_read_settings(stored, &b->manifest.nodes[0], &settings) != OK || settings.generation.number == 0)
-        return OK;
-    TRY(catalog_read_with(stored, (struct catalog_options){.outline = true}, &c));
-    for (size_t i = 0; i < c->backup_count; i++)
-        if (c->backups[i].superseded && strcmp(c->backups[i].name, b->manifest.name) == 0) {
-            fprintf(stderr, "cairn-snapshot backup: warning: the other region has been promoted, so this backup is not \"latest\". If that "
-                            "promotion was discarded, remove its nodes with cairn-cluster remove --region, and take another backup\n");
-            e = generations_check_undisputed(c, c->backups[i].owner);
-        }
-    catalog_free(c);
-    return e;
-}
-
 static enum err run(const char **words, size_t count)
 {
     struct backup b = {.count = 0};
@@ -406,7 +385,7 @@ static enum err run(const char **words, size_t count)
         e = repository_save(b.fetch.repository, &b.manifest);
     if (e == OK) {
         report(&b, seconds);
-        e = region_check(&b);
+        e = currency_check(repository_stored(b.fetch.repository), &b.manifest, one_node || allow_uncommitted);
     }
     for (size_t i = 0; i < b.count; i++) {
         if (e == OK)

@@ -79,6 +79,15 @@ static void runs_print(const struct listing *l)
     }
 }
 
+static const char *remark_on(const struct catalog *c, const struct catalog_backup *b)
+{
+    if (b->superseded)
+        return b->outdated ? " (outdated)" : " (replaced region)";
+    if (c->histories[b->histories[0]].discarded)
+        return " (discarded promotion)";
+    return b->replaced_ms != 0 ? " (replaced master)" : "";
+}
+
 static void text_print(const struct listing *l)
 {
     const struct catalog *c = l->c;
@@ -94,7 +103,7 @@ static void text_print(const struct listing *l)
         else if (shows_backup(l, b))
             printf("%-22s%-22s%6zu%8zu%12s  %s %s%s%s\n", m->name, progress_time(m->time_ms, time), m->count, manifest_files(m),
                    progress_bytes(manifest_bytes(m), size), c->owners[b->owner].id, m->nodes[0].address, b->partial ? " (one shard)" : "",
-                   b->superseded ? " (replaced region)" : c->histories[b->histories[0]].discarded ? " (discarded promotion)" : "");
+                   remark_on(c, b));
     }
     for (size_t i = 0; i < c->owner_count && c->log_damage == NULL; i++)
         if (shows_owner(l, i))
@@ -139,7 +148,9 @@ static void json_backup(const struct catalog *c, const struct catalog_backup *b)
         printf(", \"owner\": \"%s\", ", c->owners[b->owner].id);
         json_time("time", m->time_ms);
         if (b->superseded)
-            printf(", \"replaced_region\": true");
+            printf(", \"%s\": true", b->outdated ? "outdated" : "replaced_region");
+        if (b->replaced_ms != 0)
+            printf(", \"replaced_master\": true");
         printf(", \"nodes\": %zu, \"partial\": %s, \"files\": %zu, \"bytes\": %" PRIu64, m->count, b->partial ? "true" : "false",
                manifest_files(m), manifest_bytes(m));
     }

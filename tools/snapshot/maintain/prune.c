@@ -92,10 +92,29 @@ static bool gains_slots_after(const struct catalog_run *r, msec_t time_ms)
     return false;
 }
 
+static bool was_archiving_at(const struct catalog_run *r, const struct catalog_backup *b)
+{
+    return !r->notes.stepped_down && r->run.reached_ms + (msec_t)r->notes.interval_s * 1000 * LATE_ROUNDS >= b->manifest.time_ms;
+}
+
 /* A promoted region may lack writes of the last backup before its promotion. */
 static bool takes_over_after(const struct catalog_run *r, const struct catalog_backup *b)
 {
     return r->notes.generation.number > b->settings.generation.number && r->notes.group[0] != '\0';
+}
+
+/* The backup is of a master that went on after this one had taken over. Outside a cluster, that makes them two owners. */
+static bool has_branched_before(const struct catalog *c, const struct catalog_run *r, const struct catalog_backup *b)
+{
+    const struct catalog_owner *o = &c->owners[c->histories[r->history].owner];
+    lsn_t end;
+
+    if (o != &c->owners[b->owner] && (o->origin != CATALOG_SPLIT || o->newest != NULL))
+        return false;
+    for (size_t node = 0; node < b->manifest.count && was_archiving_at(r, b); node++)
+        if (catalog_descends(c, r->history, b->histories[node], &end) && end < b->manifest.nodes[node].position)
+            return true;
+    return false;
 }
 
 /* The archiver may not have noticed that its node stepped down before that began another history. */
@@ -112,8 +131,7 @@ static bool may_gain_slots(const struct catalog_run *r, const struct catalog_bac
 {
     uint8_t states[SLOTS] = {ARCHIVE_SLOT_NONE};
 
-    if (!b->manifest.cluster || !r->noted || r->notes.stepped_down ||
-        r->run.reached_ms + (msec_t)r->notes.interval_s * 1000 * LATE_ROUNDS < b->manifest.time_ms)
+    if (!b->manifest.cluster || !r->noted || !was_archiving_at(r, b))
         return false;
     for (size_t i = 0; i < r->notes.changes.count; i++)
         archive_change_apply(&r->notes.changes.all[i], states);
@@ -132,6 +150,16 @@ static void keep_base(struct prune *p, size_t kept, size_t history)
         p->stays[base] = p->needs_base[catalog_root(p->catalog, history)] = true;
 }
 
+static bool needs_earlier_backup(const struct catalog *c, const struct catalog_run *r, const struct catalog_backup *b)
+{
+    if (catalog_base_in(c, r->history, b) != NULL)
+        return false;
+    if (has_branched_before(c, r, b))
+        return true;
+    return c->histories[r->history].owner == b->owner &&
+           (takes_over_after(r, b) || gains_slots_after(r, b->manifest.time_ms) || (may_gain_slots(r, b) && is_last_of_node(c, r)));
+}
+
 /* In ascending order, so that a backup which stays only as a base keeps no other. */
 static void keep_bases(struct prune *p)
 {
@@ -141,8 +169,7 @@ static void keep_bases(struct prune *p)
         const struct catalog_backup *b = &c->backups[i];
 
         for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && !b->superseded && r != c->runs + c->run_count; r++)
-            if (c->histories[r->history].owner == b->owner && catalog_base_in(c, r->history, b) == NULL &&
-                (takes_over_after(r, b) || gains_slots_after(r, b->manifest.time_ms) || (may_gain_slots(r, b) && is_last_of_node(c, r))))
+            if (needs_earlier_backup(c, r, b))
                 keep_base(p, i, r->history);
     }
 }

@@ -7,6 +7,7 @@
 #include "base/timestamp.h"
 #include "persistence/frame.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/stale.h"
 #include "persistence/timeline/verdict.h"
 #include "persistence/timeline/way.h"
 #include "tools/snapshot/common/progress.h"
@@ -54,6 +55,7 @@ static void warn_of_replaced_region(const struct planning *p)
 static enum err latest_check(const struct planning *p)
 {
     const struct catalog *c = p->c;
+    char time[TIMESTAMP_TEXT_MAX];
 
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
         if (b->damage != NULL && b > p->backup && !p->plan->until.wanted)
@@ -67,6 +69,9 @@ static enum err latest_check(const struct planning *p)
     }
     if (p->backup->partial)
         fprintf(stderr, "warning: backup %s is of one shard, and lacks the other slots of its cluster\n", p->backup->name);
+    if (p->backup->replaced_ms != 0 && !p->plan->until.wanted)
+        fprintf(stderr, "warning: backup %s lacks the writes of the master that had taken over by %s UTC. --until latest adds those "
+                        "that are archived\n", p->backup->name, timestamp_format(p->backup->replaced_ms, time));
     return OK;
 }
 
@@ -95,6 +100,9 @@ static enum err backup_choose(struct planning *p)
         return err_set(ERR_NOT_FOUND, "%s holds no backup %s (cairn-snapshot list)", c->stored.path, p->o->name);
     if (p->backup->damage != NULL)
         return err_set(ERR_CORRUPT, "backup %s is damaged: %s", p->backup->name, p->backup->damage);
+    if (p->plan->until.wanted && p->backup->outdated)
+        return err_set(ERR_INVALID, "backup %s has older data than an earlier one: restore it without --until, or name another",
+                       p->backup->name);
     if (p->plan->until.wanted && (p->backup->superseded || generations_left_behind(c, p->backup, p->plan->until.time_ms)))
         return err_set(ERR_INVALID, "backup %s has writes of a region that was replaced: restore it without --until, or name another",
                        p->backup->name);
@@ -260,7 +268,8 @@ static enum err latest_of_cluster(struct planning *p)
     struct plan *plan = p->plan;
     struct until u = plan->until;
 
-    for (u.time_ms = last_end_before(p->c, INT64_MAX); u.time_ms > plan->backup->time_ms; u.time_ms = last_end_before(p->c, u.time_ms)) {
+    for (u.time_ms = last_end_before(p->c, INT64_MAX); u.time_ms > stale_first_ms(p->backup);
+         u.time_ms = last_end_before(p->c, u.time_ms)) {
         enum err e = find_all(p, &u, &plan->sources);
 
         if (e == OK) {
@@ -276,6 +285,9 @@ static enum err latest_of_cluster(struct planning *p)
         sources_free(&plan->sources);
         TRY(e);
     }
+    if (p->backup->replaced_ms != 0)
+        return err_set(ERR_INVALID, "backup %s is of a master that had been replaced, and not all nodes have archived a later moment: "
+                                    "name an earlier backup", plan->backup->name);
     printf("backup %s is newer than the last moment that all nodes have archived, and is restored as it is\n", plan->backup->name);
     as_it_is(plan);
     return OK;
@@ -332,7 +344,7 @@ static enum err moment_find(struct planning *p)
         return one_node_find(p);
     if (plan->until.latest && plan->backup->cluster && !p->backup->partial)
         return latest_of_cluster(p);
-    if (plan->until.time_ms == plan->backup->time_ms && p->backup->owner == p->owner && !plan->until.before_entry) {
+    if (stale_is_exact(p->backup, plan->until.time_ms) && p->backup->owner == p->owner && !plan->until.before_entry) {
         as_it_is(plan);
         return OK;
     }

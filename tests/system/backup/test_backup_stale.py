@@ -1,0 +1,113 @@
+"""Backups of nodes that do not know that they are behind: replaced masters, and replicas that are cut off."""
+import contextlib
+import json
+from collections.abc import Iterator
+
+from harness.cluster_tool import tool
+from harness.in_sync import field, wait_field
+from harness.replicas import follow, wait_caught_up
+from harness.restoring import restored_content
+from harness.runner import equal, test, true
+from harness.server import Server, must, wait_until
+from harness.snapshots import Repository, archived, archiving
+
+
+@contextlib.contextmanager
+def one_shard(repository: Repository) -> Iterator[list[Server]]:
+    """A cluster of a master and a replica, in this order."""
+    with Server(cluster=True, **archiving(repository)) as first, Server(cluster=True, **archiving(repository)) as second:
+        tool("create", first.address, second.address, "--shards", 1, "--copies", 2, "--force")
+        yield sorted((first, second), key=lambda node: field(node, "role"))
+
+
+def restored_keys(repository: Repository, *options: str) -> list[bytes]:
+    return sorted(restored_content(repository, *options))
+
+
+@test("the backup of a cluster's only master fails once it has been replaced, and never stands in for its successor's writes")
+def replaced_master() -> None:
+    for successor_has_backup in (False, True):
+        repository = Repository()
+        with one_shard(repository) as (old, new):
+            repository.backup(old)
+            must(old, "SET", "old", 1)
+            wait_caught_up(new, old)
+            archived(old)
+            old.kill()
+            must(new, "CLUSTER", "FAILOVER", "TAKEOVER")
+            with new.connect() as c:
+                wait_until(lambda: c.command("SET", "new", 1)[0] == "+", 30, "the replica takes writes")
+            archived(new)
+            if successor_has_backup:
+                repository.backup(new)
+            new.pause()  # it cannot tell the old master
+            wait_field(old.start(), "node_identity", "ok")
+            true("back up the present master" in repository.backup(old, status=1), "the backup names the remedy")
+            true(("(outdated)" if successor_has_backup else "(replaced master)") in repository.run("list"), "list marks the backup")
+            stale = repository.names()[-1]
+            equal(restored_keys(repository, "--until=latest"), [b"new", b"old"])
+            old.kill()
+            new.resume()
+            archived(new)
+            repository.run("prune", "--keep-last=1")
+        equal(restored_keys(repository, f"--until={stale}"), [b"new", b"old"])
+        equal(restored_keys(repository), [b"new", b"old"] if successor_has_backup else [b"old"])
+
+
+@test("a replica that has been reset does not count as its master's successor")
+def reset_replica() -> None:
+    repository = Repository()
+    with one_shard(repository) as (master, replica):
+        repository.backup(master)
+        must(master, "SET", "key", 1)
+        wait_caught_up(replica, master)
+        must(master, "CLUSTER", "FORGET", field(replica, "node_id"))
+        must(replica, "CLUSTER", "RESET", "HARD")
+        archived(master, replica)
+        true("warning" not in repository.backup(master), "the backup is current")
+
+
+@test("the backup of a replica that is cut off replaces no newer one, and its moment is restored from the archive")
+def lagging_replica() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as master, Server() as replica:
+        follow(replica, master)
+        must(master, "SET", "replicated", 1)
+        wait_caught_up(replica, master)
+        repository.backup(master)
+        must(master, "ACL", "SETUSER", "default", "-psync", "-sync")
+        must(master, "CLIENT", "KILL", "TYPE", "replica")
+        must(master, "SET", "later", 1)
+        repository.backup(replica)
+        archived(master)
+        equal(restored_keys(repository, f"--until={repository.names()[-1]}"), [b"later", b"replicated"])
+        repository.backup(master)
+        true("an earlier backup has newer data" in repository.backup(replica, status=1), "the backup names the cause")
+        true("warning: an earlier backup has newer data" in repository.backup(replica, "--one-node"), "a deliberate backup only warns")
+    repository.run("prune", "--keep-last=1")
+    equal([backup.get("outdated") for backup in json.loads(repository.run("list", "--json"))["backups"]], [None, True])
+    equal(restored_keys(repository), [b"later", b"replicated"])
+
+
+@test("a promoted replica can still be restored after its old master has returned, been backed up and been pruned")
+def prune_beside_successor() -> None:
+    for old_master_writes in (False, True):
+        repository = Repository()
+        with Server(**archiving(repository)) as old, Server(**archiving(repository)) as new:
+            follow(new, old)
+            must(old, "SET", "old", 1)
+            repository.backup(old)
+            wait_caught_up(new, old)
+            old.kill()
+            must(new, "REPLICAOF", "NO", "ONE")
+            must(new, "SET", "new", 1)
+            archived(old.start(), new)
+            if old_master_writes:
+                must(old, "SET", "astray", 1)
+            repository.backup(old)
+            archived(old, new)
+            repository.run("prune", "--keep-last=1")
+            archived(new)
+        successor = json.loads(repository.run("list", "--json"))["owners"][-1]
+        true(successor["restorable"] != [], "list shows times of the promoted replica")
+        equal(restored_keys(repository, "--until=latest", f"--owner={successor['id']}"), [b"new", b"old"])

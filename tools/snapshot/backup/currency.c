@@ -1,0 +1,59 @@
+/*
+ * currency.c - see currency.h.
+ */
+#include "tools/snapshot/backup/currency.h"
+
+#include "base/timestamp.h"
+#include "persistence/timeline/generations.h"
+
+#include <stdio.h>
+
+enum { RECENT_BACKUPS = 16 }; /* each costs several requests in a bucket */
+
+static enum err warn_of_region(const struct catalog *c, const struct catalog_backup *b)
+{
+    fprintf(stderr,
+            "cairn-snapshot backup: warning: the other region has been promoted, so this backup is not \"latest\". If that "
+            "promotion was discarded, remove its nodes with cairn-cluster remove --region, and take another backup\n");
+    return generations_check_undisputed(c, b->owner);
+}
+
+/* Outside a cluster, a promoted replica may only be an experiment. */
+static enum err report_stale(const struct catalog_backup *b, bool is_deliberate)
+{
+    const bool is_certain = b->outdated || b->manifest.cluster;
+    char time[TIMESTAMP_TEXT_MAX];
+    enum err e;
+
+    if (b->outdated)
+        e = err_set(ERR_BUSY, "an earlier backup has newer data, so this one is not \"latest\": back up the present master");
+    else
+        e = err_set(ERR_BUSY, "another master had taken over by %s UTC, and this backup lacks its writes: back up the present master",
+                    timestamp_format(b->replaced_ms, time));
+    if (is_certain && !is_deliberate)
+        return e;
+    fprintf(stderr, "cairn-snapshot backup: warning: %s\n", err_text());
+    return OK;
+}
+
+enum err currency_check(struct stored repository, const struct manifest *m, bool is_deliberate)
+{
+    struct catalog_options options = {.outline = true, .backups_max = RECENT_BACKUPS};
+    struct settings settings;
+    struct catalog *c;
+    enum err e = OK;
+
+    if (stored_read_settings(repository, &m->nodes[0], &settings) == OK && settings.generation.number != 0)
+        options.backups_max = 0; /* the last backup of the promoted region may be long ago */
+    TRY(catalog_read_with(repository, options, &c));
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
+        if (strcmp(b->name, m->name) != 0)
+            continue;
+        if (b->outdated || b->replaced_ms != 0)
+            e = report_stale(b, is_deliberate);
+        else if (b->superseded)
+            e = warn_of_region(c, b);
+    }
+    catalog_free(c);
+    return e;
+}
