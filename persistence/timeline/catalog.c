@@ -94,6 +94,15 @@ size_t catalog_root(const struct catalog *c, size_t history)
     return history;
 }
 
+size_t catalog_root_since_reset(const struct catalog *c, size_t history)
+{
+    size_t root = catalog_root(c, history);
+
+    while (history != root && !restored_is_marked_reset(c->histories[history].replid))
+        history = c->histories[history].parent;
+    return history;
+}
+
 bool catalog_is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner)
 {
     for (size_t i = 0; i < c->history_count; i++)

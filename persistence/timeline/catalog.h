@@ -122,6 +122,9 @@ size_t catalog_history_add(struct catalog *c, const char *replid);        /* fin
 /* The oldest known history of the same server before this one. It identifies a shard through its failovers. */
 size_t catalog_root(const struct catalog *c, size_t history);
 
+/* Like catalog_root, but it does not go back beyond a CLUSTER RESET. */
+size_t catalog_root_since_reset(const struct catalog *c, size_t history);
+
 /* Whether `ancestor` is the history itself or one before it. *end: how far its log is that of `history`; UINT64_MAX for the same one. */
 bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end);
 

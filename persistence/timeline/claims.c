@@ -18,7 +18,6 @@
 #include "base/timestamp.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
-#include "persistence/timeline/owners.h"
 #include "persistence/timeline/takeover.h"
 
 #include <stdlib.h>
@@ -435,7 +434,7 @@ static bool has_silent_successor(const struct claims *c, const struct catalog_ru
         if (history == r->history || (last != NULL && (!ends_before(last, b) || is_removed(c, last))))
             continue;
         if (catalog_descends(all, history, r->history, &end) &&
-            owners_root_since_reset(all, history) == owners_root_since_reset(all, r->history))
+            catalog_root_since_reset(all, history) == catalog_root_since_reset(all, r->history))
             return catalog_base_in(all, r->history, b) == NULL;
     }
     return false;

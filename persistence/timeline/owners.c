@@ -43,15 +43,6 @@ static void join(struct grouping *g, size_t a, size_t b)
         g->group[first] = group_of(g, b);
 }
 
-size_t owners_root_since_reset(const struct catalog *c, size_t history)
-{
-    size_t root = catalog_root(c, history);
-
-    while (history != root && !restored_is_marked_reset(c->histories[history].replid))
-        history = c->histories[history].parent;
-    return history;
-}
-
 /* ---- Clusters ---- */
 
 static void join_peers(void *grouping, size_t history, size_t other)
@@ -192,13 +183,13 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
 {
     const struct catalog *c = g->c;
-    size_t own = order[at], root = owners_root_since_reset(c, own), nearest = CATALOG_NONE, last = CATALOG_NONE;
+    size_t own = order[at], root = catalog_root_since_reset(c, own), nearest = CATALOG_NONE, last = CATALOG_NONE;
     lsn_t most = 0, end;
 
     for (size_t i = 0; i < at; i++) {
         lsn_t common;
 
-        if (owners_root_since_reset(c, order[i]) != root || c->histories[order[i]].discarded != c->histories[own].discarded)
+        if (catalog_root_since_reset(c, order[i]) != root || c->histories[order[i]].discarded != c->histories[own].discarded)
             continue;
         common = branch_of(c, order[i], own);
         if (nearest == CATALOG_NONE || common > most || (common == most && catalog_descends(c, own, order[i], &end))) {
@@ -207,7 +198,7 @@ static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
         }
     }
     for (size_t i = 0; i < at && nearest != CATALOG_NONE; i++)
-        if (owners_root_since_reset(c, order[i]) == root && group_of(g, order[i]) == group_of(g, nearest))
+        if (catalog_root_since_reset(c, order[i]) == root && group_of(g, order[i]) == group_of(g, nearest))
             last = order[i];
     return last;
 }
@@ -257,7 +248,7 @@ static void split_by_node_id(struct grouping *g, const size_t *order, size_t at)
 {
     const struct catalog *c = g->c;
     const struct catalog_run *own = c->histories[order[at]].last_run;
-    const char *root = c->histories[owners_root_since_reset(c, order[at])].replid;
+    const char *root = c->histories[catalog_root_since_reset(c, order[at])].replid;
 
     if (own == NULL || own->notes.changes.count == 0 || restored_is_marked(root) || restored_is_marked_reset(root))
         return;
@@ -302,7 +293,7 @@ static void owner_add(struct grouping *g, size_t first)
 {
     struct catalog *c = g->c;
     struct catalog_owner *o = &c->owners[c->owner_count];
-    size_t root = g->beside[first] != CATALOG_NONE || c->histories[first].discarded ? first : owners_root_since_reset(c, first);
+    size_t root = g->beside[first] != CATALOG_NONE || c->histories[first].discarded ? first : catalog_root_since_reset(c, first);
 
     *o = (struct catalog_owner){.from = CATALOG_NONE, .started_ms = c->histories[first].started_ms};
     memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);

@@ -9,9 +9,6 @@
 /* For catalog_read. Owners are assigned even if it fails to read a part of the archive. */
 enum err owners_assign(struct catalog *c) WARN_UNUSED;
 
-/* Like catalog_root, but it does not go back beyond a CLUSTER RESET. */
-size_t owners_root_since_reset(const struct catalog *c, size_t history);
-
 /* The owner of a history, or of its nearest ancestor that has one; CATALOG_NONE: none. A restored copy does not belong to its original. */
 size_t owners_of_history(const struct catalog *c, const struct history *h);
 

@@ -6,7 +6,6 @@
 #include "base/alloc.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
-#include "persistence/timeline/owners.h"
 
 #include <stdlib.h>
 
@@ -92,7 +91,7 @@ static bool is_behind(const struct catalog *c, const struct catalog_backup *b, s
 /* is_replaced: writes of this node that its successor lacks do not make it the newer one. */
 static bool has_newer_predecessor(const struct catalog *c, const struct catalog_backup *b, size_t node, bool is_replaced)
 {
-    const size_t own = b->histories[node], root = owners_root_since_reset(c, own);
+    const size_t own = b->histories[node], root = catalog_root_since_reset(c, own);
     lsn_t end;
 
     for (const struct catalog_backup *earlier = b; earlier-- > c->backups;) {
@@ -101,7 +100,7 @@ static bool has_newer_predecessor(const struct catalog *c, const struct catalog_
         for (size_t k = 0; k < earlier->manifest.count; k++) {
             const size_t other = earlier->histories[k];
 
-            if (owners_root_since_reset(c, other) == root)
+            if (catalog_root_since_reset(c, other) == root)
                 return is_behind(c, b, node, earlier, k) || (is_replaced && other != own && catalog_descends(c, other, own, &end));
         }
     }

@@ -10,7 +10,6 @@
 #include "base/clock.h"
 #include "engine/set/slot/cause.h"
 #include "persistence/restored.h"
-#include "persistence/timeline/owners.h"
 #include "persistence/wal_reader.h"
 #include "tools/snapshot/common/moment.h"
 #include "tools/snapshot/repository/repository.h"
@@ -187,7 +186,7 @@ static bool is_repeated(const struct search *s, const struct cursor *c)
 /* A node that leaves its cluster flushes its own copy, and may then archive the log from before. None of that is the cluster's. */
 static bool precedes_reset(const struct search *s, const struct cursor *c)
 {
-    const struct catalog_history *root = &s->catalog->histories[owners_root_since_reset(s->catalog, c->run->history)];
+    const struct catalog_history *root = &s->catalog->histories[catalog_root_since_reset(s->catalog, c->run->history)];
 
     return restored_is_marked_reset(root->replid) && c->frame.end <= root->fork;
 }

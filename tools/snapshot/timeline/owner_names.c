@@ -38,7 +38,7 @@ static bool has_name(const struct catalog *c, size_t owner, const char *name)
 
     for (size_t i = 0; i < c->history_count && size >= CATALOG_OWNER_ID_BYTES; i++)
         if (c->histories[i].owner == owner && (strncmp(c->histories[i].replid, name, size) == 0 ||
-                                               strncmp(c->histories[owners_root_since_reset(c, i)].replid, name, size) == 0))
+                                               strncmp(c->histories[catalog_root_since_reset(c, i)].replid, name, size) == 0))
             return true;
     if (size >= CATALOG_OWNER_ID_BYTES && c->owners[owner].group_id != NULL && strncmp(c->owners[owner].group_id, name, size) == 0)
         return true;
