@@ -364,8 +364,8 @@ void repl_feed_tick(struct repl *r, msec_t now_ms)
     repl_standby_tick(r, now_ms);
     repl_count_good(r, now_ms);
     pthread_mutex_unlock(&r->list.lock);
-    if (atomic_load(&r->list.listed) == 0) {
-        r->master->pinged_ms = now_ms; /* the period begins with the first replica */
+    if (atomic_load(&r->list.listed) == 0 || r->master->pinged_ms == 0) {
+        r->master->pinged_ms = now_ms; /* the period begins with the first replica, which may arrive before the first tick */
         return;
     }
     pthread_mutex_lock(&r->list.lock);
