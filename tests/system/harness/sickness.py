@@ -82,6 +82,8 @@ class Shard:
         with self.master.connect() as c:
             wait_until(lambda: c.command("SET", KEY, "value")[0] == "+", 30, "the master serves")
             equal(c.must("WAIT", len(self.replicas), 0), len(self.replicas))
+        for node in self.disks:
+            must(node, "CLUSTER", "SAVECONFIG")     # else the next tick saves the news, and a hang then leaves only the node timeout
 
     def wait_replaced(self) -> Server:
         """Waits until a replica accepts writes, and returns the former master."""
