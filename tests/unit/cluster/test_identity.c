@@ -248,15 +248,15 @@ END_TEST
 enum { ONLY = EAST_EXTRA, ITS_REPLICA = WEST_EXTRA, SHORT_MS = 60 * 1000, LONG_MS = 6 * 60 * 1000 };
 
 static const struct absence {
-    bool is_rollback; /* otherwise a power cut has taken the end of the master's log */
     msec_t duration_ms;
     uint64_t written; /* by the master meanwhile; the replica has 1000 bytes that the master lacks */
+    bool is_rollback; /* otherwise a power cut has taken the end of the master's log */
     bool restarts;    /* the master, together with its replica */
     unsigned winner;
 } absences[] = {
-    {true, SHORT_MS, 5000, false, ITS_REPLICA}, {true, SHORT_MS, 5000, true, ITS_REPLICA}, {true, LONG_MS, 10, false, ITS_REPLICA},
-    {true, LONG_MS, 10, true, ITS_REPLICA},     {true, LONG_MS, 5000, false, ONLY},        {true, LONG_MS, 5000, true, ONLY},
-    {false, LONG_MS, 5000, false, ONLY},        {false, LONG_MS, 5000, true, ONLY},
+    {SHORT_MS, 5000, true, false, ITS_REPLICA}, {SHORT_MS, 5000, true, true, ITS_REPLICA}, {LONG_MS, 10, true, false, ITS_REPLICA},
+    {LONG_MS, 10, true, true, ITS_REPLICA},     {LONG_MS, 5000, true, false, ONLY},        {LONG_MS, 5000, true, true, ONLY},
+    {LONG_MS, 5000, false, false, ONLY},        {LONG_MS, 5000, false, true, ONLY},
 };
 
 START_TEST(only_master__gives_up_its_own_writes_only_if_they_are_recent_or_fewer)
