@@ -111,7 +111,7 @@ static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t
     return found_ms;
 }
 
-/* A master that has archived nothing may be known only from a backup that was taken after it had been replaced. */
+/* The first sign of a master may be from after it had been replaced, as when prune has deleted its earlier backups. */
 static void start_before_successor(struct catalog *c, size_t history)
 {
     msec_t before_ms = c->histories[history].started_ms;
@@ -120,7 +120,7 @@ static void start_before_successor(struct catalog *c, size_t history)
         struct catalog_history *parent = &c->histories[c->histories[i].parent];
 
         before_ms--;
-        if (parent->last_run == NULL && parent->started_ms > before_ms)
+        if (parent->started_ms > before_ms)
             parent->started_ms = before_ms;
     }
 }
