@@ -82,7 +82,8 @@ def lagging_replica() -> None:
         archived(master)
         equal(restored_keys(repository, f"--until={repository.names()[-1]}"), [b"later", b"replicated"])
         repository.backup(master)
-        true("an earlier backup has newer data" in repository.backup(replica, status=1), "the backup names the cause")
+        for _ in range(20):  # however long ago the good backup is
+            true("an earlier backup has newer data" in repository.backup(replica, status=1), "the backup names the cause")
         true("warning: an earlier backup has newer data" in repository.backup(replica, "--one-node"), "a deliberate backup only warns")
     repository.run("prune", "--keep-last=1")
     equal([backup.get("outdated") for backup in json.loads(repository.run("list", "--json"))["backups"]], [None, True])

@@ -8,8 +8,6 @@
 
 #include <stdio.h>
 
-enum { RECENT_BACKUPS = 16 }; /* each costs several requests in a bucket */
-
 static enum err warn_of_region(const struct catalog *c, const struct catalog_backup *b)
 {
     fprintf(stderr,
@@ -38,14 +36,10 @@ static enum err report_stale(const struct catalog_backup *b, bool is_deliberate)
 
 enum err currency_check(struct stored repository, const struct manifest *m, bool is_deliberate)
 {
-    struct catalog_options options = {.outline = true, .backups_max = RECENT_BACKUPS};
-    struct settings settings;
     struct catalog *c;
     enum err e = OK;
 
-    if (stored_read_settings(repository, &m->nodes[0], &settings) == OK && settings.generation.number != 0)
-        options.backups_max = 0; /* the last backup of the promoted region may be long ago */
-    TRY(catalog_read_with(repository, options, &c));
+    TRY(catalog_read_with(repository, (struct catalog_options){.outline = true}, &c));
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
         if (strcmp(b->name, m->name) != 0)
             continue;
