@@ -62,6 +62,7 @@ struct catalog_backup {
     bool may_lag;
     bool outdated;      /* an earlier backup has newer data */
     msec_t replaced_ms; /* when the first of its shards had got another master; 0: none had */
+    size_t rival;       /* an owner that had split off and taken writes, while this one had taken none; CATALOG_NONE */
 };
 
 enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT, CATALOG_DISCARDED };
@@ -75,6 +76,10 @@ struct catalog_owner {
     size_t from;                         /* the owner that it was restored or split from; CATALOG_NONE: not known */
     const struct catalog_backup *newest; /* NULL: it only archives */
     msec_t started_ms, seen_ms;
+    /* Of CATALOG_SPLIT: */
+    size_t from_history;   /* the one that it ran beside */
+    lsn_t from_idle_until; /* up to this position, that one has taken no write since the split */
+    bool has_rejoined;     /* its last master has been made a replica */
 };
 
 struct catalog_options {

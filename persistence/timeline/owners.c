@@ -288,6 +288,17 @@ static size_t owner_above(const struct catalog *c, size_t history)
     return history != CATALOG_NONE ? c->histories[history].owner : CATALOG_NONE;
 }
 
+/* The position up to which a master is known to have taken no write since the later one began. */
+static lsn_t idle_until(struct grouping *g, size_t earlier, size_t later)
+{
+    const struct catalog_run *last = g->c->histories[earlier].last_run;
+    const lsn_t branch = branch_of(g->c, earlier, later);
+
+    if (last == NULL || last->run.reached < branch || first_write(g, earlier, branch, g->c->histories[later].started_ms) != 0)
+        return branch;
+    return last->run.reached;
+}
+
 /* An owner is named after the history that it began with. */
 static void owner_add(struct grouping *g, size_t first)
 {
@@ -295,7 +306,7 @@ static void owner_add(struct grouping *g, size_t first)
     struct catalog_owner *o = &c->owners[c->owner_count];
     size_t root = g->beside[first] != CATALOG_NONE || c->histories[first].discarded ? first : catalog_root_since_reset(c, first);
 
-    *o = (struct catalog_owner){.from = CATALOG_NONE, .started_ms = c->histories[first].started_ms};
+    *o = (struct catalog_owner){.from = CATALOG_NONE, .from_history = g->beside[first], .started_ms = c->histories[first].started_ms};
     memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);
     if (c->histories[first].discarded) {
         o->origin = CATALOG_DISCARDED;
@@ -303,6 +314,7 @@ static void owner_add(struct grouping *g, size_t first)
     } else if (g->beside[first] != CATALOG_NONE) {
         o->origin = CATALOG_SPLIT;
         o->from = c->histories[g->beside[first]].owner;
+        o->from_idle_until = idle_until(g, g->beside[first], first);
     } else if (restored_is_marked(c->histories[root].replid)) {
         o->origin = CATALOG_RESTORED;
         o->from = owner_above(c, c->histories[root].parent);
@@ -335,6 +347,7 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
         o->cluster |= h->last_run != NULL && h->last_run->notes.node[0] != '\0';
         o->group_id = h->group_id;
         o->wrote |= h->wrote;
+        o->has_rejoined = o->origin == CATALOG_SPLIT && !o->cluster && h->last_run != NULL && h->last_run->notes.stepped_down;
         if (h->seen_ms > o->seen_ms)
             o->seen_ms = h->seen_ms;
     }

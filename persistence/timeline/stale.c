@@ -116,6 +116,22 @@ static bool is_archived_beyond(const struct catalog *c, const struct catalog_bac
     return false;
 }
 
+/* Outside a cluster, an old master that starts again as a master runs beside its successor, which makes them two owners. */
+static size_t rival_of(const struct catalog *c, const struct catalog_backup *b)
+{
+    const msec_t time_ms = b->manifest.time_ms;
+
+    for (size_t i = 0; i < c->owner_count && !b->manifest.cluster; i++) {
+        const struct catalog_owner *o = &c->owners[i];
+
+        if (o->origin != CATALOG_SPLIT || o->from_history != b->histories[0] || b->manifest.nodes[0].position > o->from_idle_until)
+            continue;
+        if (o->wrote && !o->has_rejoined && o->started_ms < time_ms && !generations_outlives(c, i, time_ms, o->seen_ms))
+            return i;
+    }
+    return CATALOG_NONE;
+}
+
 static void judge(const struct catalog *c, const struct line *lines, struct catalog_backup *b)
 {
     const bool is_of_one_replica = b->settings.is_replica && b->manifest.count == 1; /* otherwise the tool has let them catch up */
@@ -137,13 +153,20 @@ void stale_find(struct catalog *c)
     struct line *lines = lines_new(c);
 
     for (struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
+        b->rival = CATALOG_NONE;
         if (b->damage != NULL || b->superseded)
             continue;
+        b->rival = rival_of(c, b);
         judge(c, lines, b);
         if (!b->outdated)
             c->owners[b->owner].newest = b;
     }
     free(lines);
+}
+
+msec_t stale_replaced_ms(const struct catalog *c, const struct catalog_backup *b)
+{
+    return b->replaced_ms == 0 && b->rival != CATALOG_NONE ? c->owners[b->rival].started_ms : b->replaced_ms;
 }
 
 bool stale_is_exact(const struct catalog_backup *b, msec_t time_ms)

@@ -9,8 +9,11 @@
 
 #include "persistence/timeline/catalog.h"
 
-/* Sets `replaced_ms`, `outdated` and `may_lag` of each backup. The owners and the removed masters must be known. */
+/* Sets `replaced_ms`, `rival`, `outdated` and `may_lag` of each backup. The owners and the removed masters must be known. */
 void stale_find(struct catalog *c);
+
+/* When another master had taken over from a node of the backup, whether as the same owner or as a rival; 0: none had. */
+msec_t stale_replaced_ms(const struct catalog *c, const struct catalog_backup *b);
 
 /* Whether the backup as it is holds what had been acknowledged at that moment. */
 bool stale_is_exact(const struct catalog_backup *b, msec_t time_ms);

@@ -5,6 +5,7 @@
 
 #include "base/timestamp.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/stale.h"
 
 #include <stdio.h>
 
@@ -17,7 +18,7 @@ static enum err warn_of_region(const struct catalog *c, const struct catalog_bac
 }
 
 /* Outside a cluster, a promoted replica may only be an experiment. */
-static enum err report_stale(const struct catalog_backup *b, bool is_deliberate)
+static enum err report_stale(const struct catalog *c, const struct catalog_backup *b, bool is_deliberate)
 {
     const bool is_certain = b->outdated || b->manifest.cluster;
     char time[TIMESTAMP_TEXT_MAX];
@@ -27,7 +28,7 @@ static enum err report_stale(const struct catalog_backup *b, bool is_deliberate)
         e = err_set(ERR_BUSY, "an earlier backup has newer data, so this one is not \"latest\": back up the present master");
     else
         e = err_set(ERR_BUSY, "another master had taken over by %s UTC, and this backup lacks its writes: back up the present master",
-                    timestamp_format(b->replaced_ms, time));
+                    timestamp_format(stale_replaced_ms(c, b), time));
     if (is_certain && !is_deliberate)
         return e;
     fprintf(stderr, "cairn-snapshot backup: warning: %s\n", err_text());
@@ -43,8 +44,8 @@ enum err currency_check(struct stored repository, const struct manifest *m, bool
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
         if (strcmp(b->name, m->name) != 0)
             continue;
-        if (b->outdated || b->replaced_ms != 0)
-            e = report_stale(b, is_deliberate);
+        if (b->outdated || stale_replaced_ms(c, b) != 0)
+            e = report_stale(c, b, is_deliberate);
         else if (b->superseded)
             e = warn_of_region(c, b);
     }

@@ -5,6 +5,7 @@
 
 #include "base/timestamp.h"
 #include "persistence/timeline/ranges.h"
+#include "persistence/timeline/stale.h"
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/timeline/owner_names.h"
@@ -85,7 +86,7 @@ static const char *remark_on(const struct catalog *c, const struct catalog_backu
         return b->outdated ? " (outdated)" : " (replaced region)";
     if (c->histories[b->histories[0]].discarded)
         return " (discarded promotion)";
-    return b->replaced_ms != 0 ? " (replaced master)" : "";
+    return stale_replaced_ms(c, b) != 0 ? " (replaced master)" : "";
 }
 
 static void text_print(const struct listing *l)
@@ -149,7 +150,7 @@ static void json_backup(const struct catalog *c, const struct catalog_backup *b)
         json_time("time", m->time_ms);
         if (b->superseded)
             printf(", \"%s\": true", b->outdated ? "outdated" : "replaced_region");
-        if (b->replaced_ms != 0)
+        if (stale_replaced_ms(c, b) != 0)
             printf(", \"replaced_master\": true");
         printf(", \"nodes\": %zu, \"partial\": %s, \"files\": %zu, \"bytes\": %" PRIu64, m->count, b->partial ? "true" : "false",
                manifest_files(m), manifest_bytes(m));

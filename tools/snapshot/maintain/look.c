@@ -253,7 +253,7 @@ static bool needs_restores(const struct catalog *c, size_t owner)
     for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
         if (c->histories[r->history].owner == owner && r->noted && r->run.reached > 0) /* old runs do not name their cluster */
             has_log |= r->notes.node[0] == '\0' || r->notes.changes.count > 0;
-    return has_log && c->owners[owner].wrote && c->owners[owner].origin != CATALOG_DISCARDED;
+    return has_log && c->owners[owner].wrote && c->owners[owner].origin != CATALOG_DISCARDED && !c->owners[owner].has_rejoined;
 }
 
 static void verify_without_backup(struct verify *v, size_t owner)

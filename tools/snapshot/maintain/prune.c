@@ -10,6 +10,7 @@
 #include "tools/snapshot/client/parts.h"
 
 #include "base/alloc.h"
+#include "persistence/timeline/sources.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
 #include "tools/snapshot/repository/repository.h"
@@ -160,6 +161,22 @@ static bool needs_earlier_backup(const struct catalog *c, const struct catalog_r
            (takes_over_after(r, b) || gains_slots_after(r, b->manifest.time_ms) || (may_gain_slots(r, b) && is_last_of_node(c, r)));
 }
 
+/* The backup of a replaced master is no base for its successor's earlier moments. */
+static void keep_base_of_rival(struct prune *p, size_t kept)
+{
+    const struct catalog *c = p->catalog;
+    const size_t rival = c->backups[kept].rival;
+    const struct catalog_backup *base;
+    struct until began;
+
+    if (rival == CATALOG_NONE || c->owners[rival].newest != NULL)
+        return;
+    began = until_time(c->owners[rival].started_ms);
+    base = sources_backup_before(c, rival, &began, 0);
+    if (base != NULL)
+        p->stays[base - c->backups] = p->needs_base[catalog_root(c, c->owners[rival].from_history)] = true;
+}
+
 /* In ascending order, so that a backup which stays only as a base keeps no other. */
 static void keep_bases(struct prune *p)
 {
@@ -168,6 +185,8 @@ static void keep_bases(struct prune *p)
     for (size_t i = 0; i < c->backup_count; i++) {
         const struct catalog_backup *b = &c->backups[i];
 
+        if (p->stays[i])
+            keep_base_of_rival(p, i);
         for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && !b->superseded && r != c->runs + c->run_count; r++)
             if (needs_earlier_backup(c, r, b))
                 keep_base(p, i, r->history);
@@ -340,7 +359,8 @@ static enum err decide(struct prune *p)
         return err_set(ERR_NOT_FOUND, "the repository has files but lists no backup: take a backup first");
     choose(p);
     memcpy(p->chosen, p->stays, c->backup_count * sizeof *p->chosen);
-    keep_bases(p);
+    if (!delete_all)
+        keep_bases(p);
     for (size_t i = 0; i < c->backup_count; i++)
         if (p->stays[i])
             TRY(use_files(p, &c->backups[i].manifest));

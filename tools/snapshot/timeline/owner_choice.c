@@ -95,7 +95,8 @@ static bool has_outlived_start(const struct catalog *c, size_t owner, const stru
 
 /*
  * A restored copy is known to be a mere copy if the original was seen after its start; otherwise it may have replaced the original. Of two
- * that ran side by side after a promotion, either may be the real one, unless the promoted one has never been written to.
+ * that ran side by side after a promotion, either may be the real one, unless the promoted one has never been written to, or had become a
+ * replica again by that moment.
  */
 enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
 {
@@ -106,6 +107,8 @@ enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
 
         if (i == owner || other->origin == CATALOG_ORIGINAL || other->from != owner || other->started_ms > q->until->time_ms ||
             (other->origin == CATALOG_RESTORED ? has_outlived_start(q->catalog, owner, other) : !other->wrote))
+            continue;
+        if (other->has_rejoined && other->seen_ms < own->seen_ms && other->seen_ms < q->until->time_ms && q->until->position == UINT64_MAX)
             continue;
         if (other->origin == CATALOG_DISCARDED && q->options->ignored_generation == 0 && q->until->time_ms != INT64_MAX)
             TRY(discarded_check(q, owner, other));

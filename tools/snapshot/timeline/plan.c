@@ -51,11 +51,25 @@ static void warn_of_replaced_region(const struct planning *p)
         }
 }
 
+/* The backup of a replaced master lacks writes of its own moment, so the operator has to name it. */
+static enum err replaced_check(const struct planning *p)
+{
+    const struct catalog_backup *b = p->backup;
+    char time[TIMESTAMP_TEXT_MAX];
+
+    if (p->plan->until.wanted || stale_replaced_ms(p->c, b) == 0 || (b->replaced_ms == 0 && p->o->owner != NULL))
+        return OK;
+    return err_set(ERR_INVALID,
+                   "the latest backup lacks the writes of the master that had taken over by %s UTC: add --until latest%s%s for those that "
+                   "are archived, or name %s to restore it as it is",
+                   timestamp_format(stale_replaced_ms(p->c, b), time), b->replaced_ms == 0 ? " --owner " : "",
+                   b->replaced_ms == 0 ? p->c->owners[b->rival].id : "", b->name);
+}
+
 /* A damaged backup may be a newer one of the same owner, and backups of other shards may be what is wanted. */
 static enum err latest_check(const struct planning *p)
 {
     const struct catalog *c = p->c;
-    char time[TIMESTAMP_TEXT_MAX];
 
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
         if (b->damage != NULL && b > p->backup && !p->plan->until.wanted)
@@ -69,10 +83,7 @@ static enum err latest_check(const struct planning *p)
     }
     if (p->backup->partial)
         fprintf(stderr, "warning: backup %s is of one shard, and lacks the other slots of its cluster\n", p->backup->name);
-    if (p->backup->replaced_ms != 0 && !p->plan->until.wanted)
-        fprintf(stderr, "warning: backup %s lacks the writes of the master that had taken over by %s UTC. --until latest adds those "
-                        "that are archived\n", p->backup->name, timestamp_format(p->backup->replaced_ms, time));
-    return OK;
+    return replaced_check(p);
 }
 
 static enum err backup_choose(struct planning *p)
