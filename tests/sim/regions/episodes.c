@@ -47,11 +47,16 @@ static void note_longest(long long *longest, msec_t duration_ms)
     *longest = duration_ms > *longest ? duration_ms : *longest;
 }
 
-static void settle(struct scene *scene, const char *after)
+static void repair_all(struct scene *scene)
 {
     scene->regions.turmoil.lost = 0;
     scene->regions.turmoil.is_severed = false;
     turmoil_end(scene);
+}
+
+static void settle(struct scene *scene, const char *after)
+{
+    repair_all(scene);
     conditions_await(scene, after, SETTLE_MS, conditions_settled);
     scene->regions.audit.has_lost_disk = false;
 }
@@ -407,9 +412,7 @@ static void play_abandoned_promotion(struct scene *scene)
     for (unsigned i = 0; i < scene->layout.nodes; i++)
         if (server_is_up(&scene->servers[i]) && scene_one_in(scene, 2))
             world_restart(scene->world, i);
-    scene->regions.turmoil.lost = 0;
-    scene->regions.turmoil.is_severed = false;
-    turmoil_end(scene);
+    repair_all(scene);
     history_run_for(scene, 2 * scene->node_timeout_ms + QUIET_MS);
     for (unsigned i = 0; i < scene->layout.nodes; i++)
         if (regions_of(scene, i) == production->region && scene->regions.audit.saved[i] != production)
@@ -458,6 +461,7 @@ void episodes_play(struct scene *scene)
         scene_log(scene, 0, "the next episode is %s", episode->name);
         episode->play(scene);
         if (has_too_few_standby_nodes(scene)) {
+            repair_all(scene);
             conditions_await(scene, episode->name, SETTLE_MS, conditions_active_settled);
             return;
         }

@@ -109,7 +109,7 @@ void replica_replace_log(struct server *s, struct journal **snapshot)
 
     scene_log(s->scene, s->index, "replaces its log of %zu writes with %zu of node %d", old.size, (*snapshot)->size, s->p.master);
     s->scene->counts.rewinds += !journal_contains(*snapshot, &old);
-    s->scene->counts.copies += s->p.standby.status.standby;
+    s->scene->counts.copies += s->p.standby.status.standby && old.size > 0; /* a simulated empty log has no history to resume */
     s->log = **snapshot;
     s->log_generation++;
     s->history = 0;
