@@ -10,6 +10,7 @@ add_executable(cairn-snapshot
     repository/inner_sums.c
     repository/medium_bucket.c
     repository/medium_folder.c
+    repository/naming.c
     repository/pruned.c
     repository/repository.c
     repository/uploads.c

@@ -21,6 +21,7 @@
 #include "tools/snapshot/backup/report.h"
 #include "tools/snapshot/client/identity.h"
 #include "tools/snapshot/client/master.h"
+#include "tools/snapshot/repository/naming.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -377,12 +378,11 @@ static enum err run(const char **words, size_t count)
     if (e == OK)
         e = take(&b);
     if (e == OK) {
-        manifest_name_of(b.manifest.time_ms, b.manifest.name);
         e = copy(&b);
         seconds = progress_stop(&b.fetch.progress);
     }
     if (e == OK)
-        e = repository_save(b.fetch.repository, &b.manifest);
+        e = naming_save(b.fetch.repository, &b.manifest);
     if (e == OK) {
         report(&b, seconds);
         e = currency_check(repository_stored(b.fetch.repository), &b.manifest, one_node || allow_uncommitted);

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/num.h"
 #include "tools/snapshot/common/interrupt.h"
+#include "tools/snapshot/repository/repository.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,6 +22,7 @@
 #define FOLDER "locks/"
 #define EXCLUSIVE FOLDER "exclusive-"
 #define SHARED FOLDER "shared-"
+#define CLAIM FOLDER REPOSITORY_CLAIM_PREFIX
 
 enum { STALE_S = 600, RENEW_S = 30, LOOK_MS = 20, NAME_BYTES = 64 };
 
@@ -111,6 +113,9 @@ static enum err look_around(struct bucket_lock *l)
     for (size_t at = 0; at < names.size && e == OK; at += NAME_BYTES)
         if (conflicts(l, (const char *)names.data + at))
             e = pass_over(l, (const char *)names.data + at);
+    for (size_t at = 0; at < names.size && e == OK && l->exclusive; at += NAME_BYTES) /* of backups that were killed */
+        if (strncmp((const char *)names.data + at, CLAIM, strlen(CLAIM)) == 0)
+            e = s3_delete(l->s3, (const char *)names.data + at);
     buf_free(&names);
     return e;
 }

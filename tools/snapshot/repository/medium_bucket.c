@@ -119,6 +119,7 @@ static void bucket_close(struct repository *r)
 }
 
 const struct medium medium_bucket = {
+    .claims_folder = "locks",
     .open = bucket_open,
     .mark_read = bucket_mark_read,
     .make = bucket_make,

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -106,13 +107,11 @@ static enum err folder_read(const struct repository *r, const char *name, int *f
     return *fd >= 0 ? OK : repository_failed(path);
 }
 
+/* Commands in different containers can have the same process id, so the name is random. */
 static enum err folder_draft(struct repository *r, struct repository_draft *out)
 {
-    char name[64];
-
-    snprintf(name, sizeof name, "unfinished/%ld-%u", (long)getpid(), r->unfinished++);
-    vfs_path(out->path, r->path, name);
-    out->fd = open(out->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    vfs_path(out->path, r->path, "unfinished/XXXXXX");
+    out->fd = mkostemp(out->path, O_CLOEXEC);
     out->lasts = true;
     return out->fd >= 0 ? OK : repository_failed(out->path);
 }
@@ -139,6 +138,7 @@ static void folder_close(struct repository *r)
 }
 
 const struct medium medium_folder = {
+    .claims_folder = "unfinished",
     .open = folder_open,
     .mark_read = repository_mark_read,
     .make = folder_create,

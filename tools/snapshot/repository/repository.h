@@ -95,6 +95,9 @@ enum err repository_file_remove(struct repository *r, const struct repository_fi
 
 /* ---- Manifests ---- */
 
+#define REPOSITORY_CLAIM_PREFIX "name-"
+
+/* ERR_EXISTS: the name is taken. A new backup is saved by naming_save. */
 enum err repository_save(struct repository *r, const struct manifest *m) WARN_UNUSED;
 enum err repository_remove(struct repository *r, const char *name) WARN_UNUSED;
 

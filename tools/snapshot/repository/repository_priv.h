@@ -19,13 +19,13 @@ struct repository {
     size_t count;
     /* Of a folder */
     int lock;
-    unsigned unfinished;
     /* Of a bucket */
     struct bucket_lock *bucket_lock;
 };
 
 /* Names are those below the repository: "files/..". */
 struct medium {
+    const char *claims_folder;                   /* for claims to the names of backups (naming.c) */
     enum err (*open)(struct repository *r);      /* sets bare */
     enum err (*mark_read)(struct repository *r); /* ERR_NOT_FOUND: no repository is there */
     enum err (*make)(struct repository *r);      /* all of a new one but its mark */
