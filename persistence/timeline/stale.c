@@ -116,12 +116,12 @@ static bool is_archived_beyond(const struct catalog *c, const struct catalog_bac
     return false;
 }
 
-/* Outside a cluster, an old master that starts again as a master runs beside its successor, which makes them two owners. */
+/* An old master that runs beside its successor is another owner, unless the archive shows that they are of one cluster. */
 static size_t rival_of(const struct catalog *c, const struct catalog_backup *b)
 {
     const msec_t time_ms = b->manifest.time_ms;
 
-    for (size_t i = 0; i < c->owner_count && !b->manifest.cluster; i++) {
+    for (size_t i = 0; i < c->owner_count && b->manifest.count == 1; i++) {
         const struct catalog_owner *o = &c->owners[i];
 
         if (o->origin != CATALOG_SPLIT || o->from_history != b->histories[0] || b->manifest.nodes[0].position > o->from_idle_until)

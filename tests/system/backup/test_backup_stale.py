@@ -9,7 +9,7 @@ from typing import Any
 from harness.cluster_tool import tool
 from harness.in_sync import field, wait_field
 from harness.replicas import follow, wait_caught_up
-from harness.restoring import restored_content
+from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
@@ -48,6 +48,7 @@ def replaced_master() -> None:
             must(new, "CLUSTER", "FAILOVER", "TAKEOVER")
             with new.connect() as c:
                 wait_until(lambda: c.command("SET", "new", 1)[0] == "+", 30, "the replica takes writes")
+            before_stale = now()
             archived(new)
             if successor_has_backup:
                 repository.backup(new)
@@ -65,6 +66,7 @@ def replaced_master() -> None:
         if successor_has_backup:
             equal(restored_keys(repository), [b"new", b"old"])
         else:
+            equal(restored_keys(repository, f"--until={before_stale}"), [b"new", b"old"])
             true(f"or name {stale}" in refusal_of_latest(repository), "latest is refused")
 
 

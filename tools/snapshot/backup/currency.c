@@ -17,10 +17,10 @@ static enum err warn_of_region(const struct catalog *c, const struct catalog_bac
     return generations_check_undisputed(c, b->owner);
 }
 
-/* Outside a cluster, a promoted replica may only be an experiment. */
+/* Unless it is known to be of the same cluster, a promoted replica may only be an experiment. */
 static enum err report_stale(const struct catalog *c, const struct catalog_backup *b, bool is_deliberate)
 {
-    const bool is_certain = b->outdated || b->manifest.cluster;
+    const bool is_certain = b->outdated || (b->manifest.cluster && b->replaced_ms != 0);
     char time[TIMESTAMP_TEXT_MAX];
     enum err e;
 

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "persistence/timeline/sources.h"
+#include "persistence/timeline/stale.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
 #include "tools/snapshot/repository/repository.h"
@@ -162,19 +163,18 @@ static bool needs_earlier_backup(const struct catalog *c, const struct catalog_r
 }
 
 /* The backup of a replaced master is no base for its successor's earlier moments. */
-static void keep_base_of_rival(struct prune *p, size_t kept)
+static void keep_base_of_successor(struct prune *p, const struct catalog_backup *kept)
 {
     const struct catalog *c = p->catalog;
-    const size_t rival = c->backups[kept].rival;
+    const size_t owner = kept->replaced_ms != 0 ? kept->owner : kept->rival;
+    const struct until began = until_time(stale_replaced_ms(c, kept));
     const struct catalog_backup *base;
-    struct until began;
 
-    if (rival == CATALOG_NONE || c->owners[rival].newest != NULL)
+    if (began.time_ms == 0 || kept->superseded || (owner != kept->owner && c->owners[owner].newest != NULL))
         return;
-    began = until_time(c->owners[rival].started_ms);
-    base = sources_backup_before(c, rival, &began, 0);
-    if (base != NULL)
-        p->stays[base - c->backups] = p->needs_base[catalog_root(c, c->owners[rival].from_history)] = true;
+    base = sources_backup_before(c, owner, &began, 0);
+    for (size_t node = 0; base != NULL && node < base->manifest.count; node++)
+        p->stays[base - c->backups] = p->needs_base[catalog_root(c, base->histories[node])] = true;
 }
 
 /* In ascending order, so that a backup which stays only as a base keeps no other. */
@@ -186,7 +186,7 @@ static void keep_bases(struct prune *p)
         const struct catalog_backup *b = &c->backups[i];
 
         if (p->stays[i])
-            keep_base_of_rival(p, i);
+            keep_base_of_successor(p, b);
         for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && !b->superseded && r != c->runs + c->run_count; r++)
             if (needs_earlier_backup(c, r, b))
                 keep_base(p, i, r->history);
