@@ -47,7 +47,7 @@ struct identity_state {
     bool has_accepted_rollback;
     struct watermark found;                    /* of the directory, when the check began; see keep_found for the exception */
     uint64_t opened_end;                       /* of the log, when this process started */
-    uint64_t histories[CLUSTER_HISTORIES_MAX]; /* that ended with the log then */
+    uint64_t histories[CLUSTER_HISTORIES_MAX]; /* that reach found.log_position */
     uint64_t version_heard;                    /* the greatest that a peer remembers of this node */
     msec_t began, quorum_at, handover_at;      /* the last two are 0 until then */
     msec_t alone_since;                        /* it has served unconfirmed since then, or 0 */

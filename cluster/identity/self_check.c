@@ -138,7 +138,8 @@ void self_check_open(struct cluster *c, const struct cluster_options *options)
     s->found = (struct watermark){c->conf_version, options->log.generation, found_end};
     s->log.history = options->log.histories[0];
     s->log_end = s->opened_end = options->log.end;
-    memcpy(s->histories, options->log.histories, sizeof s->histories);
+    for (unsigned i = 0; i < CLUSTER_HISTORIES_MAX && (i == 0 || options->log.ends[i] >= found_end); i++)
+        s->histories[i] = options->log.histories[i];
     snprintf(s->probe.host, sizeof s->probe.host, "%s", node_host(c, c->myself));
     s->probe.bus_port = c->myself->bus_port;
     begin_check(c);

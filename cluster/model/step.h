@@ -94,13 +94,14 @@ struct cluster_keys {
     void *context;
 };
 
-enum { CLUSTER_HISTORIES_MAX = 4 };
+enum { CLUSTER_HISTORIES_MAX = 17 };
 
 /* The log as a start finds it. All zero if the driver does not track it. */
 struct cluster_found_log {
     uint32_t generation; /* grows whenever the log is replaced, as by a full sync */
     uint64_t end;
-    uint64_t histories[CLUSTER_HISTORIES_MAX]; /* the numbers of the newest replication IDs whose bytes end there, or 0 */
+    uint64_t histories[CLUSTER_HISTORIES_MAX]; /* the numbers of its replication IDs, the newest first; 0: unused */
+    uint64_t ends[CLUSTER_HISTORIES_MAX];      /* where each of them ends; not used for the first */
 };
 
 /* The log of a running node. The pair (generation, synced) never falls, and no crash takes it back. */

@@ -129,8 +129,10 @@ static struct cluster_found_log found_log(struct wal *wal, lsn_t end)
     wal_history(wal, &h);
     log.generation = h.generation;
     log.histories[0] = history_number(h.replid);
-    for (unsigned i = 0; i < h.ancestors_count && i + 1 < CLUSTER_HISTORIES_MAX && h.ancestors[i].end == log.end; i++)
+    for (unsigned i = 0; i < h.ancestors_count && i + 1 < CLUSTER_HISTORIES_MAX; i++) {
         log.histories[i + 1] = history_number(h.ancestors[i].replid);
+        log.ends[i + 1] = h.ancestors[i].end;
+    }
     return log;
 }
 

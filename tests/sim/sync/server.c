@@ -78,7 +78,8 @@ void server_configure(struct server *s, struct cluster_options *options)
     const struct scene *scene = s->scene;
 
     options->copy_id = s->copy_id;
-    options->log = (struct cluster_found_log){s->log_generation, s->log.size, {journal_history(&s->log, s->log.size)}};
+    options->log = (struct cluster_found_log){
+        .generation = s->log_generation, .end = s->log.size, .histories = {journal_history(&s->log, s->log.size)}};
     options->identity_bugs = scene->plant.identity_bugs;
     options->sync_bugs = scene->plant.core_bugs;
     options->config.sync_replication = s->sync_replication;

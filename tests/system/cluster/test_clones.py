@@ -16,6 +16,7 @@ from harness.replicas import wait_caught_up
 from harness.resp import ConnectionLost
 from harness.runner import equal, skip, test, true
 from harness.server import Server, must, subject_is_redis, temporary_folder, wait_until
+from harness.sick_disk import HANG, SickDisk
 
 
 @contextlib.contextmanager
@@ -388,6 +389,35 @@ def rollback_with_expired_keys() -> None:
         for node in reversed(nodes):
             node.start()
         equal(ask(serving_master(nodes), "GET", "key"), "acknowledged")
+
+
+@test("expiries and restarts do not hide a rollback that only the logs of the restarted replicas show")
+def rollback_known_only_by_log() -> None:
+    with shard(2, False) as (master, replica):
+        wait_for_replicas([serving_master([master]), replica])
+        must(master, "CLUSTER", "SAVECONFIG")
+        for number in range(100):
+            must(master, "SET", f"session:{number}", 1, "PX", 2000)
+        expired, snapshot = time.time() + 2, snapshot_of(master)
+        must(master, "SET", "key", "acknowledged")
+        wait_caught_up(replica, master)
+        replid = field(replica, "master_replid")
+        replica.kill()
+        roll_back(master, snapshot)
+        Path(replica.folder, "nodes.conf.peers").unlink(missing_ok=True)  # as if no PING had reported the write yet
+        disk = SickDisk(replica, steady=True)
+        replica.start()
+        wait_until(lambda: time.time() > expired, 10, "the keys are due")
+        disk.set(sync=HANG)  # the replica shows that it is ahead, but cannot stand for election yet
+        master.start()
+        wait_until(lambda: master.info("stats")["expired_keys"] == "100", 60, "the keys have expired")
+        wait_until(lambda: field(master, "master_replid") != replid, 60, "the master has begun a new history")
+        master.kill()
+        replica.kill()
+        disk.heal()
+        replica.start()
+        master.start()
+        equal(ask(serving_master([master, replica]), "GET", "key"), "acknowledged")
 
 
 @test("the only master, rolled back, hands over although it has served alone, with a restart after that and without")
