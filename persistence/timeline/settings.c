@@ -23,6 +23,8 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
         s->min_copies = number;
     } else if (slice_is(name, "replica")) {
         s->is_replica = slice_is(value, "yes");
+    } else if (slice_is(name, "cut-off")) {
+        s->is_cut_off = slice_is(value, "yes");
     } else if (slice_is(name, "generation") && num_parse_u64(value, &number)) {
         s->generation.number = number;
     } else if (slice_is(name, "generation-since") && num_parse_u64(value, &number) && number <= INT64_MAX) {

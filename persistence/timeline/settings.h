@@ -5,7 +5,8 @@
  *
  *   sync-replication yes|no
  *   sync-min-copies <number>
- *   replica yes                if the node was one
+ *   replica yes                these two only if the node was one
+ *   cut-off yes|no             whether its link to the master was down
  *   group-id <40 hex>          these two only in a replica group
  *   group-name <name>
  *   generation <number>        these two only in an active region
@@ -24,7 +25,7 @@ enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
 
 /* Zeroed: the backup does not record them. */
 struct settings {
-    bool known, synchronous, is_replica;
+    bool known, synchronous, is_replica, is_cut_off;
     uint64_t min_copies;
     struct archive_generation generation;
     char group_id[SETTINGS_GROUP_ID_SIZE], group_name[SETTINGS_GROUP_NAME_SIZE]; /* "": not in a group */

@@ -80,12 +80,18 @@ static msec_t replaced_at(const struct catalog *c, const struct line *lines, con
     return 0;
 }
 
-/* A master that is behind its own earlier backup has been rolled back, and has the current data nevertheless. */
+/*
+ * A master whose log ends within that of an earlier backup has been rolled back. It has the current data nevertheless, and so do its
+ * connected replicas. A replaced master is different: its log ends where that of its successor has begun.
+ */
 static bool is_behind(const struct catalog *c, const struct catalog_backup *b, size_t node, const struct catalog_backup *earlier, size_t k)
 {
-    if (earlier->histories[k] == b->histories[node] && !b->settings.is_replica)
+    const lsn_t position = b->manifest.nodes[node].position;
+    lsn_t end;
+
+    if (earlier->manifest.nodes[k].position <= position || !catalog_descends(c, earlier->histories[k], b->histories[node], &end))
         return false;
-    return catalog_continues(c, earlier->histories[k], b, node) && earlier->manifest.nodes[k].position > b->manifest.nodes[node].position;
+    return b->settings.is_cut_off ? position <= end : position == end;
 }
 
 /* is_replaced: writes of this node that its successor lacks do not make it the newer one. */

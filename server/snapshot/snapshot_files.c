@@ -196,17 +196,23 @@ static enum err write_history(struct log_copy *c, const struct history *of, lsn_
     return history_save(vfs_posix(), c->dir, &h);
 }
 
-/* The data of a replica that does not follow its master yet may be of an earlier generation than the node. */
-static struct archive_generation generation_of_data(struct node *n)
+static bool is_cut_off(struct node *n)
 {
     struct cluster_replication state = {.link_up = true};
-    struct archive_generation generation = slot_record_generation(snapshots_slot_record(node_snapshots(n)));
 
     if (node_is_replica(n))
         repl_report(node_replication(n), &state);
-    else if (node_is_group(n) && group_view_own_term(n) != 0 && repl_region(node_replication(n)).standby_nodes == 0)
+    return !state.link_up;
+}
+
+/* The data of a replica that does not follow its master yet may be of an earlier generation than the node. */
+static struct archive_generation generation_of_data(struct node *n)
+{
+    struct archive_generation generation = slot_record_generation(snapshots_slot_record(node_snapshots(n)));
+
+    if (!node_is_replica(n) && node_is_group(n) && group_view_own_term(n) != 0 && repl_region(node_replication(n)).standby_nodes == 0)
         generation.confirmed_ms = clock_ms(CLOCK_REALTIME); /* in a group, the record hears of a removal only at the next tick */
-    return state.link_up ? generation : (struct archive_generation){.number = 0};
+    return is_cut_off(n) ? (struct archive_generation){.number = 0} : generation;
 }
 
 /* The mode belongs to the shard, and may be on although this node's directive is not. */
@@ -219,7 +225,7 @@ static enum err write_settings(struct node *n, const char *dir)
     snprintf(text, sizeof text, "sync-replication %s\nsync-min-copies %d\n", repl_sync_is_on(node_replication(n)) ? "yes" : "no",
              (int)config_int(node_config(n), "sync-min-copies"));
     if (node_is_replica(n))
-        snprintf(text + strlen(text), sizeof text - strlen(text), "replica yes\n");
+        snprintf(text + strlen(text), sizeof text - strlen(text), "replica yes\ncut-off %s\n", is_cut_off(n) ? "yes" : "no");
     if (node_is_group(n)) {
         group_view_get(n, &view);
         snprintf(text + strlen(text), sizeof text - strlen(text), "group-id %s\ngroup-name %s\n", view.id, view.name);

@@ -2,12 +2,13 @@
 import contextlib
 import json
 import os
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from harness.cluster_tool import tool
-from harness.in_sync import field, wait_field
+from harness.in_sync import ask, field, wait_field
 from harness.replicas import follow, wait_caught_up
 from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
@@ -199,3 +200,24 @@ def ended_test_promotion() -> None:
         repository.run("prune", "--keep-last=1")
         repository.run("verify")
         equal(restored_keys(repository, "--until=latest"), [b"after", b"before", b"beside"])
+
+
+@test("after a rollback of the master, its backups and those of its connected replica are current")
+def rolled_back_master() -> None:
+    repository, snapshot = Repository(), temporary_folder()
+    with Server() as master, Server() as replica:
+        must(master, "SET", "kept", 1)
+        master.stop()
+        shutil.copytree(master.folder, snapshot, dirs_exist_ok=True)
+        follow(replica, master.start())
+        must(master, "SET", "undone", "x" * 10000)
+        wait_caught_up(replica, master)
+        repository.backup(replica)
+        master.stop()
+        shutil.rmtree(master.folder)
+        shutil.copytree(snapshot, master.folder)
+        must(master.start(), "SET", "later", 1)
+        wait_until(lambda: ask(replica, "GET", "later") == "1" and field(replica, "master_link_status") == "up", 60, "the replica follows")
+        for node in (replica, master):
+            repository.backup(node)
+            equal(restored_keys(repository), [b"kept", b"later"])
