@@ -14,6 +14,7 @@ from harness.server import Server
 from harness.snapshots import Repository, archived, archiving, need_tool, utc
 
 MOMENTS = 20
+HEARD_S = 1  # how long before its death a replica may last have heard from its master
 EVENTS = ["planned_failover", "crash", "reshard", "reshard_key_by_key", "add_master", "remove_master", "backup", "drill", "repository_away"]
 MOVES = {"reshard", "reshard_key_by_key", "add_master", "remove_master"}
 ENDS = {"crash", "planned_failover", "repository_away", "remove_master"}
@@ -45,8 +46,10 @@ def within(ranges: list[Any], at: float) -> list[Any]:
 
 
 def has_cause(gap: Any, periods: list[Period]) -> bool:
-    """The only cause in this life is a master that ends before it has archived a move of its slots."""
+    """The causes in this life are a master that ends before it has archived a move of its slots, and a link that ends in a reset."""
     begin, end = gap["from_ms"] / 1000, gap["to_ms"] / 1000
+    if "may not have received" in gap["reason"] and any(p.was_reset and p.begin - HEARD_S <= begin and end <= p.end for p in periods):
+        return True
     return any(move.event in MOVES and begin <= move.end and end >= move.begin and ending.event in ENDS and end <= ending.end
                for at, move in enumerate(periods) for ending in periods[at:])
 

@@ -6,6 +6,7 @@ middle of a failover or of a move of slots.
 import dataclasses
 import os
 import random
+import re
 import time
 
 from harness import dump, moving
@@ -15,6 +16,7 @@ from harness.snapshots import Repository, archived, archiving
 
 FAR = 4102444800000                 # 2100-01-01
 APART_S = 0.03                      # the log counts whole milliseconds
+LOG_LINES_MAX = 1000000
 TAGS = [f"t{i}" for i in range(24)]
 
 
@@ -24,6 +26,7 @@ class Period:
     begin: float
     end: float
     content: dict[bytes, object]
+    was_reset: bool = False         # the kernel of a killed master has reset its replica's link, so that cannot prove that it has all
 
 
 class Life:
@@ -43,6 +46,10 @@ class Life:
 
     def replicas_of(self, master: Server) -> list[Server]:
         return [node for node in self.cluster.nodes if node.info("replication").get("master_port") == str(master.port)]
+
+    def link_resets(self) -> int:
+        logs = "".join(node.log_tail(LOG_LINES_MAX) for node in self.cluster.nodes)
+        return len(re.findall(r"primary_link_ended .*(?:reset by peer|Broken pipe)", logs))
 
     def settle(self) -> None:
         self.cluster.wait_ok(60)
@@ -75,12 +82,12 @@ class Life:
     def live_through(self, event: str) -> None:
         if event == "repository_away":                            # already for the writes before it
             os.rename(self.repository.path, self.repository.path + "-away")
-        content = self.write()
+        resets, content = self.link_resets(), self.write()
         time.sleep(APART_S)
         begin = time.time()
         getattr(self, event)()
         self.settle()
-        self.periods.append(Period(event, begin, time.time(), content))
+        self.periods.append(Period(event, begin, time.time(), content, event == "repository_away" and self.link_resets() > resets))
         time.sleep(APART_S)
 
     # ---- Events ----
