@@ -27,9 +27,10 @@ def old_cache(policy: str, expiring: list[str]) -> Iterator[tuple[Server, Connec
     if subject_is_redis():
         skip("Redis has no maxdata")
     with Server(enable_debug_command="yes", maxdata="1gb", maxmemory_policy=policy) as server, server.connect() as c:
+        # The evictor lags by the few kilobytes that a worker has not passed on. Only writes after the weighing leave a known rest: one key.
+        wait_until(lambda: server.info("cairn")["data_weighed"] == "1", 30, "the data set is weighed")
         for_each(c, KEYS, "HSET", "field", "x" * 50)
         for_each(c, expiring, "EXPIRE", 3600)
-        wait_until(lambda: server.info("cairn")["data_weighed"] == "1", 30, "the data set is weighed")
         cool(c)
         time.sleep(1.1)
         yield server, c
