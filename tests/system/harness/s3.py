@@ -9,6 +9,7 @@ import hmac
 import http.client
 import os
 import subprocess
+import threading
 import urllib.parse
 from typing import Callable, Iterator, Optional
 
@@ -78,9 +79,11 @@ class Handler(HttpHandler):
             self.answer(400, b"<Error><Code>XAmzContentSHA256Mismatch</Code></Error>")
             return
         connection = http.client.HTTPConnection("127.0.0.1", self.s3.inner, timeout=60)
-        connection.request(self.command, self.path, body, dict(self.headers.items()))
-        reply = connection.getresponse()
-        self.answer(reply.status, reply.read(), reply.getheaders())
+        with self.s3.one_request:       # s3rver overwrites an object in place, so a reader could see a part of it, unlike in S3
+            connection.request(self.command, self.path, body, dict(self.headers.items()))
+            reply = connection.getresponse()
+            content = reply.read()
+        self.answer(reply.status, content, reply.getheaders())
         connection.close()
 
     do_GET = do_PUT = do_POST = do_DELETE = forward
@@ -92,6 +95,7 @@ class S3:
     def __init__(self) -> None:
         self.folder, self.inner, self.port = temporary_folder("cairn-s3"), free_port(), free_port()
         self.requests = 0
+        self.one_request = threading.Lock()
         self.fault: Optional[Callable[[int], str]] = None
         self.environment = environment(f"http://127.0.0.1:{self.port}")
 
