@@ -86,6 +86,8 @@ static struct risk judge(const struct census *census, const struct risk_shard *s
     if (shard->members.count == 0)
         return risk;
     require(&risk, RISK_FEW_COPIES, left.of[MEMBERS], shard->min_copies);
+    if (shard->members.count == 1 && left.of[MASTER] > 0 && left.of[MEMBERS] > 0) /* nobody can replace it, so it needs no witness */
+        return risk;
     if (shard->elects_by_witnesses || left.of[MEMBERS] < shard->members.count)
         require(&risk, RISK_FEW_WITNESSES, left.of[WITNESSES], shard->witnesses.count / 2 + 1);
     return risk;
