@@ -120,6 +120,8 @@ static uint64_t count_keys(void *context, slot_t slot)
     return keys;
 }
 
+_Static_assert((int)CLUSTER_HISTORIES_MAX == HISTORY_ANCESTORS_MAX + 1, "the core is told of a log's history and of all its ancestors");
+
 /* A start after a power cut begins a new history, so a replica that is ahead may still have the replication ID of an ancestor. */
 static struct cluster_found_log found_log(struct wal *wal, lsn_t end)
 {
@@ -129,7 +131,7 @@ static struct cluster_found_log found_log(struct wal *wal, lsn_t end)
     wal_history(wal, &h);
     log.generation = h.generation;
     log.histories[0] = history_number(h.replid);
-    for (unsigned i = 0; i < h.ancestors_count && i + 1 < CLUSTER_HISTORIES_MAX; i++) {
+    for (unsigned i = 0; i < h.ancestors_count; i++) {
         log.histories[i + 1] = history_number(h.ancestors[i].replid);
         log.ends[i + 1] = h.ancestors[i].end;
     }
