@@ -311,3 +311,29 @@ msec_t report_standby_silence_ms(const struct cluster *c)
     }
     return longest_ms;
 }
+
+/* The witness of a group is a master without slots. */
+static bool accepts_master(const struct cluster *c, const struct node *n, const struct node *master)
+{
+    return n == master || n->master == master || (cluster_is_group(c) && node_is_master(n) && n->slot_count == 0);
+}
+
+msec_t report_shard_silence_ms(const struct cluster *c)
+{
+    const struct node *master = node_is_master(c->myself) ? c->myself : c->myself->master;
+    msec_t longest_ms = REPORT_SHARD_ALONE;
+
+    if (master == NULL || !node_is_master(master) || node_is_standby(c->myself))
+        return REPORT_SHARD_UNHEARD;
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (n == c->myself || node_is_standby(n) || !node_same_shard(n, c->myself))
+            continue;
+        if (n->out == NULL || n->out->pongs == 0 || node_is(n, NODE_PFAIL | NODE_FAIL) || !accepts_master(c, n, master))
+            return REPORT_SHARD_UNHEARD;
+        if (c->now - n->heard_us > longest_ms)
+            longest_ms = c->now - n->heard_us;
+    }
+    return longest_ms;
+}

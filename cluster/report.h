@@ -112,4 +112,11 @@ unsigned report_reachable_standby_nodes(const struct cluster *c);
 /* Every standby node has answered in this generation within so many milliseconds. 0 if there is none, and -1 if one is out of reach. */
 msec_t report_standby_silence_ms(const struct cluster *c);
 
+/*
+ * Every other node of this shard in the active region has answered within so many milliseconds, and has the same master as this one.
+ * REPORT_SHARD_UNHEARD if one is out of reach or has another master, and REPORT_SHARD_ALONE if there is no other node.
+ */
+enum { REPORT_SHARD_UNHEARD = -1, REPORT_SHARD_ALONE = -2 };
+msec_t report_shard_silence_ms(const struct cluster *c);
+
 #endif

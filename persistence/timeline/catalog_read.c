@@ -105,13 +105,18 @@ static char *error_copy(void)
     return xstrdup(err_text());
 }
 
-static void files_forget(struct manifest *m)
+/* The settings stay, because stale_find may read them. */
+static void files_forget(struct manifest_node *n)
 {
-    for (size_t i = 0; i < m->count; i++) {
-        free(m->nodes[i].files);
-        m->nodes[i].files = NULL;
-        m->nodes[i].count = 0;
-    }
+    struct manifest_file *all = n->files;
+    const size_t count = n->count;
+
+    n->files = NULL;
+    n->count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(all[i].path, SETTINGS_PATH) == 0)
+            *manifest_add_file(n) = all[i];
+    free(all);
 }
 
 static enum err backups_read(struct catalog *c)
@@ -130,8 +135,8 @@ static enum err backups_read(struct catalog *c)
         b->owner = CATALOG_NONE;
         if (backup_read(c, b) != OK)
             b->damage = error_copy();
-        if (c->options.outline)
-            files_forget(&b->manifest);
+        for (size_t i = 0; c->options.outline && i < b->manifest.count; i++)
+            files_forget(&b->manifest.nodes[i]);
     }
     stored_names_free(&names);
     return OK;

@@ -25,6 +25,9 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
         s->is_replica = slice_is(value, "yes");
     } else if (slice_is(name, "cut-off")) {
         s->is_cut_off = slice_is(value, "yes");
+    } else if (slice_is(name, "shard-agreed") && num_parse_u64(value, &number) && number <= INT64_MAX) {
+        s->shard_agreed_ms = (msec_t)number;
+        s->misses_peer = number == 0;
     } else if (slice_is(name, "generation") && num_parse_u64(value, &number)) {
         s->generation.number = number;
     } else if (slice_is(name, "generation-since") && num_parse_u64(value, &number) && number <= INT64_MAX) {

@@ -7,6 +7,7 @@
  *   sync-min-copies <number>
  *   replica yes                these two only if the node was one
  *   cut-off yes|no             whether its link to the master was down
+ *   shard-agreed <unix ms>     only if its shard or group has other nodes: since then, each has answered and had the same master; 0: not so
  *   group-id <40 hex>          these two only in a replica group
  *   group-name <name>
  *   generation <number>        these two only in an active region
@@ -26,7 +27,9 @@ enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
 /* Zeroed: the backup does not record them. */
 struct settings {
     bool known, synchronous, is_replica, is_cut_off;
+    bool misses_peer; /* shard-agreed is 0 */
     uint64_t min_copies;
+    msec_t shard_agreed_ms;
     struct archive_generation generation;
     char group_id[SETTINGS_GROUP_ID_SIZE], group_name[SETTINGS_GROUP_NAME_SIZE]; /* "": not in a group */
 };

@@ -15,6 +15,9 @@ void stale_find(struct catalog *c);
 /* When another master had taken over from a node of the backup, whether as the same owner or as a rival; 0: none had. */
 msec_t stale_replaced_ms(const struct catalog *c, const struct catalog_backup *b);
 
+/* For the backup of a node that was out of touch: an earlier, damaged backup that may have newer data. NULL: there is none. */
+const struct catalog_backup *stale_unreadable_witness(const struct catalog *c, const struct catalog_backup *b);
+
 /* Whether the backup as it is holds what had been acknowledged at that moment. */
 bool stale_is_exact(const struct catalog_backup *b, msec_t time_ms);
 

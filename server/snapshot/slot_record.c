@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "cluster/report.h"
 #include "cluster/routing.h"
 
 #include <pthread.h>
@@ -46,6 +47,8 @@ struct slot_record {
     bool failed_over; /* it has become a replica in its own shard; the states are still those that it had as the master */
     msec_t sure_ms;   /* when it was last known not to have been replaced; 0: not since the start */
     msec_t ticked_ms, stall_ms, catches_up_until_ms;
+    bool shares_shard;
+    msec_t shard_agreed_ms;
 };
 
 struct slot_record *slot_record_new(void)
@@ -150,6 +153,25 @@ bool slot_record_in_doubt(struct slot_record *r, msec_t *sure_ms)
     *sure_ms = r->sure_ms;
     pthread_mutex_unlock(&r->lock);
     return in_doubt;
+}
+
+void slot_record_shard(struct slot_record *r, msec_t silence_ms)
+{
+    pthread_mutex_lock(&r->lock);
+    r->shares_shard = silence_ms != REPORT_SHARD_ALONE;
+    r->shard_agreed_ms = silence_ms >= 0 ? clock_ms(CLOCK_REALTIME) - silence_ms : 0;
+    pthread_mutex_unlock(&r->lock);
+}
+
+bool slot_record_shard_agreed(struct slot_record *r, msec_t *agreed_ms)
+{
+    bool shares_shard;
+
+    pthread_mutex_lock(&r->lock);
+    shares_shard = r->shares_shard;
+    *agreed_ms = r->shard_agreed_ms;
+    pthread_mutex_unlock(&r->lock);
+    return shares_shard;
 }
 
 /* ---- From the cluster ---- */

@@ -56,6 +56,15 @@ void slot_record_contact(struct slot_record *r, bool unheard, msec_t stall_ms);
  */
 bool slot_record_in_doubt(struct slot_record *r, msec_t *sure_ms);
 
+/* Reports report_shard_silence_ms at each tick. */
+void slot_record_shard(struct slot_record *r, msec_t silence_ms);
+
+/*
+ * False if this node is not known to have others in its shard. Otherwise they have all had the same master as this one at *agreed_ms or
+ * later, which is 0 if one of them is out of reach or has another master.
+ */
+bool slot_record_shard_agreed(struct slot_record *r, msec_t *agreed_ms);
+
 /* Whether a slot is open, or something has changed since the last call of slot_record_add_to or slot_record_forget. */
 bool slot_record_has_news(struct slot_record *r);
 

@@ -205,37 +205,42 @@ static bool is_cut_off(struct node *n)
     return !state.link_up;
 }
 
-/* The data of a replica that does not follow its master yet may be of an earlier generation than the node. */
-static struct archive_generation generation_of_data(struct node *n)
+static void generation_append(struct node *n, struct buf *text)
 {
     struct archive_generation generation = slot_record_generation(snapshots_slot_record(node_snapshots(n)));
 
     if (!node_is_replica(n) && node_is_group(n) && group_view_own_term(n) != 0 && repl_region(node_replication(n)).standby_nodes == 0)
         generation.confirmed_ms = clock_ms(CLOCK_REALTIME); /* in a group, the record hears of a removal only at the next tick */
-    return is_cut_off(n) ? (struct archive_generation){.number = 0} : generation;
+    if (generation.number != 0)
+        buf_append_format(text, "generation %" PRIu64 "\ngeneration-since %lld\n", generation.number, (long long)generation.since_ms);
+    if (generation.confirmed_ms != 0)
+        buf_append_format(text, "generation-confirmed %lld\n", (long long)generation.confirmed_ms);
 }
 
 /* The mode belongs to the shard, and may be on although this node's directive is not. */
 static enum err write_settings(struct node *n, const char *dir)
 {
-    const struct archive_generation generation = generation_of_data(n);
+    const bool cut_off = is_cut_off(n);
     struct group_view view;
-    char text[512];
+    struct buf text = {0};
+    msec_t agreed_ms;
+    enum err e;
 
-    snprintf(text, sizeof text, "sync-replication %s\nsync-min-copies %d\n", repl_sync_is_on(node_replication(n)) ? "yes" : "no",
-             (int)config_int(node_config(n), "sync-min-copies"));
+    buf_append_format(&text, "sync-replication %s\nsync-min-copies %d\n", repl_sync_is_on(node_replication(n)) ? "yes" : "no",
+                      (int)config_int(node_config(n), "sync-min-copies"));
     if (node_is_replica(n))
-        snprintf(text + strlen(text), sizeof text - strlen(text), "replica yes\ncut-off %s\n", is_cut_off(n) ? "yes" : "no");
+        buf_append_format(&text, "replica yes\ncut-off %s\n", cut_off ? "yes" : "no");
+    if (slot_record_shard_agreed(snapshots_slot_record(node_snapshots(n)), &agreed_ms))
+        buf_append_format(&text, "shard-agreed %lld\n", (long long)agreed_ms);
     if (node_is_group(n)) {
         group_view_get(n, &view);
-        snprintf(text + strlen(text), sizeof text - strlen(text), "group-id %s\ngroup-name %s\n", view.id, view.name);
+        buf_append_format(&text, "group-id %s\ngroup-name %s\n", view.id, view.name);
     }
-    if (generation.number != 0)
-        snprintf(text + strlen(text), sizeof text - strlen(text), "generation %" PRIu64 "\ngeneration-since %lld\n", generation.number,
-                 (long long)generation.since_ms);
-    if (generation.confirmed_ms != 0)
-        snprintf(text + strlen(text), sizeof text - strlen(text), "generation-confirmed %lld\n", (long long)generation.confirmed_ms);
-    return atomic_file_write(vfs_posix(), dir, "settings", slice_str(text));
+    if (!cut_off) /* the data of a replica that does not follow its master yet may be of an earlier generation than the node */
+        generation_append(n, &text);
+    e = atomic_file_write(vfs_posix(), dir, "settings", buf_slice(&text));
+    buf_free(&text);
+    return e;
 }
 
 static enum err write_log(struct node *n, struct snapshot_files *f)

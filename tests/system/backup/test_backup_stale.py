@@ -7,10 +7,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from harness.cluster import Cluster
 from harness.cluster_tool import tool
+from harness.group import Group
 from harness.in_sync import ask, field, wait_field
 from harness.replicas import follow, wait_caught_up
-from harness.restoring import now, restored_content
+from harness.restoring import everywhere, masters, now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
@@ -22,6 +24,38 @@ def one_shard(repository: Repository) -> Iterator[list[Server]]:
     with Server(cluster=True, **archiving(repository)) as first, Server(cluster=True, **archiving(repository)) as second:
         tool("create", first.address, second.address, "--shards", 1, "--copies", 2, "--force")
         yield sorted((first, second), key=lambda node: field(node, "role"))
+
+
+@contextlib.contextmanager
+def failed_over_pair(repository: Repository) -> Iterator[tuple[Server, Server]]:
+    """A standalone master that has been backed up with the key "old" and killed, and its promoted replica, which also has "new"."""
+    with Server(**archiving(repository)) as old, Server(**archiving(repository)) as new:
+        follow(new, old)
+        must(old, "SET", "old", 1)
+        repository.backup(old)
+        wait_caught_up(new, old)
+        old.kill()
+        must(new, "REPLICAOF", "NO", "ONE")
+        must(new, "SET", "new", 1)
+        yield old, new
+
+
+@contextlib.contextmanager
+def undone_by_rollback(*nodes: Server) -> Iterator[None]:
+    """Copies the folders of the stopped nodes, and puts them back at the end. The nodes are started again both times."""
+    copies = [temporary_folder() for _ in nodes]
+    for node in nodes:
+        node.stop()
+    for node, copy in zip(nodes, copies):
+        shutil.copytree(node.folder, copy, dirs_exist_ok=True)
+        node.start()
+    yield
+    for node in nodes:
+        node.stop()
+    for node, copy in zip(nodes, copies):
+        shutil.rmtree(node.folder)
+        shutil.copytree(copy, node.folder)
+        node.start()
 
 
 def owners(repository: Repository) -> list[dict[str, Any]]:
@@ -111,14 +145,7 @@ def lagging_replica() -> None:
 def prune_beside_successor() -> None:
     for old_master_writes in (False, True):
         repository = Repository()
-        with Server(**archiving(repository)) as old, Server(**archiving(repository)) as new:
-            follow(new, old)
-            must(old, "SET", "old", 1)
-            repository.backup(old)
-            wait_caught_up(new, old)
-            old.kill()
-            must(new, "REPLICAOF", "NO", "ONE")
-            must(new, "SET", "new", 1)
+        with failed_over_pair(repository) as (old, new):
             archived(old.start(), new)
             if old_master_writes:
                 must(old, "SET", "astray", 1)
@@ -134,14 +161,7 @@ def prune_beside_successor() -> None:
 @test("outside a cluster, the backup of a replaced master that has stayed idle warns, is not restored as latest, and displaces no other")
 def replaced_standalone() -> None:
     repository = Repository()
-    with Server(**archiving(repository)) as old, Server(**archiving(repository)) as new:
-        follow(new, old)
-        must(old, "SET", "old", 1)
-        repository.backup(old)
-        wait_caught_up(new, old)
-        old.kill()
-        must(new, "REPLICAOF", "NO", "ONE")
-        must(new, "SET", "new", 1)
+    with failed_over_pair(repository) as (old, new):
         archived(new)
         new.stop()
         archived(old.start())
@@ -161,14 +181,7 @@ def replaced_standalone() -> None:
 @test("an old master and its successor keep different ids when the backups from before the failover are pruned")
 def ids_after_prune() -> None:
     repository = Repository()
-    with Server(**archiving(repository)) as old, Server(**archiving(repository)) as new:
-        follow(new, old)
-        must(old, "SET", "old", 1)
-        repository.backup(old)
-        wait_caught_up(new, old)
-        old.kill()
-        must(new, "REPLICAOF", "NO", "ONE")
-        must(new, "SET", "new", 1)
+    with failed_over_pair(repository) as (old, new):
         repository.backup(new)
         must(old.start(), "SET", "astray", 1)
         repository.backup(old)
@@ -204,20 +217,96 @@ def ended_test_promotion() -> None:
 
 @test("after a rollback of the master, its backups and those of its connected replica are current")
 def rolled_back_master() -> None:
-    repository, snapshot = Repository(), temporary_folder()
+    repository = Repository()
     with Server() as master, Server() as replica:
         must(master, "SET", "kept", 1)
-        master.stop()
-        shutil.copytree(master.folder, snapshot, dirs_exist_ok=True)
-        follow(replica, master.start())
-        must(master, "SET", "undone", "x" * 10000)
-        wait_caught_up(replica, master)
-        repository.backup(replica)
-        master.stop()
-        shutil.rmtree(master.folder)
-        shutil.copytree(snapshot, master.folder)
-        must(master.start(), "SET", "later", 1)
+        with undone_by_rollback(master):
+            follow(replica, master)
+            must(master, "SET", "undone", "x" * 10000)
+            wait_caught_up(replica, master)
+            repository.backup(replica)
+        must(master, "SET", "later", 1)
         wait_until(lambda: ask(replica, "GET", "later") == "1" and field(replica, "master_link_status") == "up", 60, "the replica follows")
         for node in (replica, master):
             repository.backup(node)
             equal(restored_keys(repository), [b"kept", b"later"])
+
+
+def wait_replicas_answer(cluster: Cluster) -> None:
+    cluster.wait_ok()
+    for node in cluster.nodes:
+        wait_until(lambda: node.info("replication").get("master_link_status", "up") == "up", 60, "the replica follows")
+
+
+@test("after a rollback of all machines to a time before a failover, the next backups of a cluster are current")
+def rolled_back_cluster() -> None:
+    repository = Repository()
+    with Cluster(6, replicas=1) as cluster:
+        everywhere(cluster.nodes, [("SET", "kept", "1")])
+        with undone_by_rollback(*cluster.nodes):
+            wait_replicas_answer(cluster)
+            replica = [node for node in cluster.nodes if field(node, "role") == "slave"][-1]
+            must(replica, "CLUSTER", "FAILOVER")
+            wait_field(replica, "role", "master")
+            wait_replicas_answer(cluster)
+            everywhere(cluster.nodes, [("SET", "undone", "1")])
+            repository.backup(cluster.nodes[0])
+        wait_replicas_answer(cluster)
+        for key, options in (("later", ()), ("still later", ("--from-replicas",))):
+            everywhere(cluster.nodes, [("SET", key, "1")])
+            true("warning" not in repository.backup(masters(cluster.nodes)[0], *options), "the backup is current")
+    equal(restored_keys(repository), [b"kept", b"later", b"still later"])
+
+
+@test("after a rollback of all machines to a time before a failover, the next backup of a group is current")
+def rolled_back_group() -> None:
+    repository = Repository()
+    with Group(3, witnesses=1) as group:
+        must(group.master(), "SET", "kept", 1)
+        with undone_by_rollback(*group.nodes):
+            must(group.wait_healthy(), "SET", "undone", "x" * 10000)
+            repository.backup(group.fail_over())
+        must(group.wait_healthy(), "SET", "later", 1)
+        true("warning" not in repository.backup(group.master()), "the backup is current")
+    equal(restored_keys(repository), [b"kept", b"later"])
+
+
+def check_latest_needs_name(repository: Repository) -> None:
+    """Damages the last backup but one, which had shown that the last one is behind."""
+    folder = Path(repository.path, "snapshots")
+    good, behind = sorted(os.listdir(folder))[-2:]
+    os.truncate(folder / good, 20)
+    refusal = refusal_of_latest(repository)
+    true(f"damaged backup {good}" in refusal and f"name {behind}" in refusal, f"the refusal names both backups: {refusal}")
+    repository.restore(behind)
+
+
+@test("the backup of a node that was out of touch does not become latest when a newer backup is damaged")
+def damaged_witness() -> None:
+    repository = Repository()
+    with Server() as master, Server() as replica:
+        follow(replica, master)
+        must(master, "SET", "replicated", 1)
+        wait_caught_up(replica, master)
+        must(master, "ACL", "SETUSER", "default", "-psync", "-sync")
+        must(master, "CLIENT", "KILL", "TYPE", "replica")
+        must(master, "SET", "later", 1)
+        repository.backup(master)
+        true("an earlier backup has newer data" in repository.backup(replica, status=1), "the backup is outdated")
+        check_latest_needs_name(repository)
+        repository.backup(master)
+    equal(restored_keys(repository), [b"later", b"replicated"])
+
+    repository = Repository()
+    with Server(cluster=True) as first, Server(cluster=True) as second:
+        tool("create", first.address, second.address, "--shards", 1, "--copies", 2, "--force")
+        old, new = sorted((first, second), key=lambda node: field(node, "role"))
+        old.kill()
+        must(new, "CLUSTER", "FAILOVER", "TAKEOVER")
+        with new.connect() as c:
+            wait_until(lambda: c.command("SET", "new", 1)[0] == "+", 30, "the replica takes writes")
+        repository.backup(new)
+        new.kill()
+        wait_field(old.start(), "node_identity", "ok")
+        repository.backup(old, "--one-node")
+    check_latest_needs_name(repository)

@@ -70,7 +70,11 @@ static enum err replaced_check(const struct planning *p)
 static enum err latest_check(const struct planning *p)
 {
     const struct catalog *c = p->c;
+    const struct catalog_backup *witness = p->plan->until.wanted ? NULL : stale_unreadable_witness(c, p->backup);
 
+    if (witness != NULL)
+        return err_set(ERR_CORRUPT, "the latest backup is of a node that was out of touch, and the damaged backup %s (%s) may have newer "
+                                    "data: name %s to restore it anyway", witness->name, witness->damage, p->backup->name);
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
         if (b->damage != NULL && b > p->backup && !p->plan->until.wanted)
             return err_set(ERR_CORRUPT, "the newer backup %s is damaged (%s): name %s to restore that one", b->name, b->damage,
