@@ -76,6 +76,7 @@ struct catalog_owner {
     size_t from;                         /* the owner that it was restored or split from; CATALOG_NONE: not known */
     const struct catalog_backup *newest; /* NULL: it only archives */
     msec_t started_ms, seen_ms;
+    size_t overlapping; /* a history that began while its old master lived on, so it was an owner of its own for a time; CATALOG_NONE */
     /* Of CATALOG_SPLIT: */
     size_t from_history;   /* the one that it ran beside */
     lsn_t from_idle_until; /* up to this position, that one has taken no write since the split */

@@ -25,6 +25,7 @@ struct grouping {
     struct catalog *c;
     size_t *group; /* by history: another one of its group, or itself */
     size_t *beside; /* by history: the one that it ran side by side with; CATALOG_NONE */
+    bool *overlaps; /* by history: it has joined one that was seen after its start */
     enum err failure;
 };
 
@@ -156,6 +157,16 @@ static bool in_same_replica_group(const struct catalog_history *a, const struct 
     return a->group_id != NULL && b->group_id != NULL && strcmp(a->group_id, b->group_id) == 0 && a->discarded == b->discarded;
 }
 
+static bool is_of_other_generation(const struct catalog_history *old, const struct catalog_history *young)
+{
+    return young->generation.number != 0 && young->generation.number != old->generation.number;
+}
+
+static bool overlap(const struct catalog_history *old, const struct catalog_history *young)
+{
+    return old->seen_ms > young->started_ms && !in_same_replica_group(old, young) && !is_of_other_generation(old, young);
+}
+
 /*
  * In a failover the old master may live a little longer, but it takes no more writes and soon ends or steps down. It runs side by side with
  * the new one if it has data that the new one lacks in a backup, or if it goes on writing. Unless it has stepped down, it is enough
@@ -166,11 +177,11 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
     const struct catalog_history *old = &g->c->histories[earlier], *young = &g->c->histories[later];
     lsn_t branch = branch_of(g->c, earlier, later);
 
-    if (young->generation.number != 0 && young->generation.number != old->generation.number)
+    if (is_of_other_generation(old, young))
         return false;
     if (old->backed_up > branch)
         return true;
-    if (old->seen_ms <= young->started_ms || in_same_replica_group(old, young))
+    if (!overlap(old, young))
         return false;
     if (first_write(g, earlier, branch, young->started_ms) != 0)
         return true;
@@ -265,6 +276,7 @@ static void join_successors(struct grouping *g, const size_t *order, size_t coun
     for (size_t i = 0; i < count; i++) {
         const struct catalog_history *young = &g->c->histories[order[i]];
         size_t before = predecessor_of(g, order, i);
+        bool is_certain;
 
         if (before == CATALOG_NONE) {
             join_by_group_id(g, order, i);
@@ -272,10 +284,13 @@ static void join_successors(struct grouping *g, const size_t *order, size_t coun
         }
         if (before == CATALOG_NONE || group_of(g, before) == group_of(g, order[i]))
             continue;
-        if (!has_left_cluster(young) && !is_cluster_failover(g->c, before, young) && ran_side_by_side(g, before, order[i]))
+        is_certain = has_left_cluster(young) || is_cluster_failover(g->c, before, young);
+        if (!is_certain && ran_side_by_side(g, before, order[i])) {
             g->beside[order[i]] = before;
-        else
+        } else {
             join(g, order[i], before);
+            g->overlaps[order[i]] = !is_certain && overlap(&g->c->histories[before], young);
+        }
     }
 }
 
@@ -306,7 +321,8 @@ static void owner_add(struct grouping *g, size_t first)
     struct catalog_owner *o = &c->owners[c->owner_count];
     size_t root = g->beside[first] != CATALOG_NONE || c->histories[first].discarded ? first : catalog_root_since_reset(c, first);
 
-    *o = (struct catalog_owner){.from = CATALOG_NONE, .from_history = g->beside[first], .started_ms = c->histories[first].started_ms};
+    *o = (struct catalog_owner){.from = CATALOG_NONE, .overlapping = CATALOG_NONE, .from_history = g->beside[first]};
+    o->started_ms = c->histories[first].started_ms;
     memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);
     if (c->histories[first].discarded) {
         o->origin = CATALOG_DISCARDED;
@@ -347,6 +363,8 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
         o->cluster |= h->last_run != NULL && h->last_run->notes.node[0] != '\0';
         o->group_id = h->group_id;
         o->wrote |= h->wrote;
+        if (g->overlaps[order[i]])
+            o->overlapping = order[i];
         o->has_rejoined = o->origin == CATALOG_SPLIT && !o->cluster && h->last_run != NULL && h->last_run->notes.stepped_down;
         if (h->seen_ms > o->seen_ms)
             o->seen_ms = h->seen_ms;
@@ -373,6 +391,7 @@ static void group_all(struct grouping *g, const size_t *order, size_t count)
     for (size_t i = 0; i < c->history_count; i++) {
         g->group[i] = i;
         g->beside[i] = c->histories[i].owner = CATALOG_NONE;
+        g->overlaps[i] = false;
         c->histories[i].superseded_ms = 0;
     }
     join_clusters(g);
@@ -388,6 +407,7 @@ enum err owners_assign(struct catalog *c)
 
     g.group = xcalloc(c->history_count + 1, sizeof *g.group);
     g.beside = xcalloc(c->history_count + 1, sizeof *g.beside);
+    g.overlaps = xcalloc(c->history_count + 1, sizeof *g.overlaps);
     for (size_t i = 0; i < c->history_count; i++)
         if (c->histories[i].seen_ms != 0 || c->histories[i].last_run != NULL)
             order[count++] = i;
@@ -398,6 +418,7 @@ enum err owners_assign(struct catalog *c)
     while (discarded_find(c));
     free(g.group);
     free(g.beside);
+    free(g.overlaps);
     free(order);
     return g.failure;
 }

@@ -310,3 +310,22 @@ def damaged_witness() -> None:
         wait_field(old.start(), "node_identity", "ok")
         repository.backup(old, "--one-node")
     check_latest_needs_name(repository)
+
+
+@test("prune --all needs --force for an old master's id once that master has joined its successor")
+def prune_merged_owner() -> None:
+    repository = Repository()
+    with failed_over_pair(repository) as (old, new):
+        archived(new)
+        repository.backup(old.start())
+        archived(old)
+        former, successor = (owner["id"] for owner in owners(repository))
+        notes = next(Path(repository.path).glob(f"log/{field(old, 'master_replid')}*/notes"))
+        follow(old, new)
+        wait_until(lambda: "stepped-down yes" in notes.read_text(), 30, "the old master notes that it has stepped down")
+        archived(new)
+    equal([owner["id"] for owner in owners(repository)], [former])
+    true(f"listed as {successor}" in repository.run("prune", "--all", f"--owner={former}", status=1), "the refusal names the successor")
+    equal(restored_keys(repository, "--until=latest"), [b"new", b"old"])
+    repository.run("prune", "--all", "--force", f"--owner={former}")
+    equal(repository.files(), [])

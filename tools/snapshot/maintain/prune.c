@@ -26,7 +26,7 @@
 enum { RULES = 6, LATE_ROUNDS = 10 };
 
 static long keep[RULES];
-static bool dry_run, delete_all;
+static bool dry_run, delete_all, force;
 static const char *owner_name;
 
 /* What the backups of one period have in common: by strftime. The first rule keeps each. */
@@ -384,6 +384,20 @@ static enum err record_backups(struct prune *p)
     return pruned_save_if_room(&p->record);
 }
 
+/* The operator may have chosen the id while the old master and its successor were listed as two owners. */
+static enum err merged_owner_check(const struct catalog *c, size_t owner)
+{
+    const size_t successor = c->owners[owner].overlapping;
+    char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
+
+    if (successor == CATALOG_NONE || force)
+        return OK;
+    return err_set(ERR_INVALID, "owner %s (%s) now includes the master that took over at %s UTC, which may have been listed as %.*s. "
+                                "Nothing was deleted: add --force to delete the backups and the log of both", c->owners[owner].id,
+                   owners_describe(c, owner, text), progress_time(c->histories[successor].started_ms, time), CATALOG_OWNER_ID_BYTES,
+                   c->histories[successor].replid);
+}
+
 static enum err prune_all(struct prune *p)
 {
     const struct catalog *c = p->catalog;
@@ -391,6 +405,8 @@ static enum err prune_all(struct prune *p)
 
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &p->only));
+    if (delete_all)
+        TRY(merged_owner_check(c, p->only));
     p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
     p->chosen = xcalloc(c->backup_count + 1, sizeof *p->chosen);
     p->needs_base = xcalloc(c->history_count + 1, sizeof *p->needs_base);
@@ -421,6 +437,8 @@ static enum err prune(const char **words, size_t count)
         rules |= keep[i] > 0;
     if (delete_all && (rules || owner_name == NULL))
         return err_set(ERR_INVALID, "--all deletes everything of one server or cluster: name it with --owner, and give no rule");
+    if (force && !delete_all)
+        return err_set(ERR_INVALID, "--force applies only to --all");
     if (!rules && !delete_all)
         return err_set(ERR_INVALID, "specify what to keep, for example --keep-daily 7: without a rule all backups would be deleted");
     TRY(repository_open(words[0], REPOSITORY_DELETE, &p.repository));
@@ -453,6 +471,7 @@ int part_prune(int argc, char **argv)
         {"--keep-yearly", NULL, OPTION_NUMBER, &keep[5], "N", "the same for years"},
         OWNER_ROW(&owner_name),
         {"--all", NULL, OPTION_FLAG, &delete_all, NULL, "with --owner: delete all its backups and its archived log"},
+        {"--force", NULL, OPTION_FLAG, &force, NULL, "with --all: go on even if the owner was two owners for a time"},
         {"--dry-run", NULL, OPTION_FLAG, &dry_run, NULL, "print what would be deleted, but delete nothing"},
     };
     static const struct command_words c = {
