@@ -7,6 +7,8 @@ from contextlib import ExitStack
 from typing import Any
 
 from harness.cluster import Cluster, cli, take_all_slots
+from harness.cluster_tool import tool
+from harness.restoring import everywhere, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, need_tool
@@ -228,3 +230,19 @@ def _() -> None:
     before = everything()
     true("lists no backup" in repository.run("prune", "--keep-last=1", status=1), "no manifest at all")
     equal(everything(), before)
+
+
+@test("the backup of a removed shard does not hide its cluster's latest backup when prune has deleted what related them")
+def removed_shard() -> None:
+    repository = Repository()
+    with Cluster(4) as cluster:
+        everywhere(cluster.nodes, [("SET", f"key:{i}", "1") for i in range(20)])
+        first, removed = cluster.nodes[0], cluster.nodes[3]
+        repository.backup(first)
+        repository.backup(removed, "--one-node")
+        tool("remove", first.address, removed.address, "--force")
+        repository.backup(first)
+        repository.run("prune", "--keep-last=1")
+    equal(len(restored_content(repository)), 20)
+    true("only older backups of a single shard" in repository.run("export", "latest", os.path.join(temporary_folder(), "dump.rdb")),
+         "the shard's owner is named")

@@ -16,6 +16,27 @@ static bool has_data(const struct catalog *c, size_t owner)
     return b != NULL && (b->manifest.cluster || b->manifest.nodes[0].position > 0 || catalog_archives(c, owner));
 }
 
+/*
+ * Without an archive, only backups of the whole cluster relate its shards. When those are pruned, the backup of a shard that has been
+ * removed is an owner of its own, and older than all that the cluster has.
+ */
+static bool is_leftover_shard(const struct catalog *c, size_t owner)
+{
+    if (c->owners[owner].newest == NULL || catalog_archives(c, owner))
+        return false;
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        if (b->damage == NULL && !b->partial)
+            return b->manifest.cluster && b > c->owners[owner].newest;
+    return false;
+}
+
+static void warn_of_leftover_shards(const struct catalog *c)
+{
+    for (size_t i = 0; i < c->owner_count; i++)
+        if (is_leftover_shard(c, i))
+            fprintf(stderr, "warning: owner %s has only older backups of a single shard, and is not considered\n", c->owners[i].id);
+}
+
 enum err owner_choice_make(const struct owner_request *q, size_t *out)
 {
     const struct catalog *c = q->catalog;
@@ -25,8 +46,10 @@ enum err owner_choice_make(const struct owner_request *q, size_t *out)
         if (c->owners[i].newest != NULL && c->owners[i].origin != CATALOG_DISCARDED) {
             *out = i;
             with_backups++;
-            with_data += has_data(c, i);
-            last_with_data = has_data(c, i) ? i : last_with_data;
+            if (has_data(c, i) && !is_leftover_shard(c, i)) {
+                with_data++;
+                last_with_data = i;
+            }
         }
     if (with_backups == 0) {
         TRY(catalog_check_whole(c));
@@ -40,8 +63,10 @@ enum err owner_choice_make(const struct owner_request *q, size_t *out)
     if (*out != CATALOG_NONE && c->owners[*out].newest != NULL)
         return OK;
     *out = last_with_data;
-    if (with_data == 1)
+    if (with_data == 1) {
+        warn_of_leftover_shards(c);
         return OK;
+    }
     owners_print_choices(c);
     return err_set(ERR_INVALID, "the repository holds backups of %zu servers or clusters: choose one with --owner, or name a backup",
                    with_backups);
