@@ -36,6 +36,7 @@ enum option_flag {
     OPTION_BYTES = 256,    /* a text that may hold zero bytes: passwords */
     OPTION_IDLE = 128,     /* kept and given back, without effect: another value than the default is reported in the log (report.c) */
     OPTION_SECRET = 512,   /* its value is left out of the slow log and of messages */
+    OPTION_PHRASES = 1024, /* a list whose items may contain spaces, so a quoted word in a file stays one item */
 };
 
 /*

@@ -288,7 +288,7 @@ const struct option option_table[] = {
     Z("cluster-secret", OPTION_STRING, SECRET, "", bus_directives_shape_secret,
       "The secret, of 16 to 512 bytes, that the nodes of a cluster or group must prove to each other on the bus. Change it with "
       "`cairn-cluster secret`."),
-    Z("cluster-secret-accept", OPTION_LIST, SECRET, "", bus_directives_shape_accepted,
+    Z("cluster-secret-accept", OPTION_LIST, SECRET | OPTION_PHRASES, "", bus_directives_shape_accepted,
       "Up to four further secrets that peers may use while the secret is being changed. The word `none` admits peers without a secret."),
     Z("cluster-announce-ip", OPTION_STRING, 0, "", shape_host,
       "The IP address or host name under which other nodes and clients reach this node."),

@@ -143,7 +143,7 @@ static enum err words_part(const struct option *o, char **words, size_t count, c
     for (size_t i = 0; i < count; i++) {
         const char *word = words[i];
 
-        if (o->type != OPTION_LIST || (o->flags & OPTION_MANY) != 0 || strpbrk(word, blank) == NULL) {
+        if (o->type != OPTION_LIST || (o->flags & (OPTION_MANY | OPTION_PHRASES)) != 0 || strpbrk(word, blank) == NULL) {
             part_add(parts, part_count, word, strlen(word));
             continue;
         }

@@ -150,6 +150,7 @@ def _() -> None:
 def _() -> None:
     with cluster() as c:
         seed = c.nodes[0].address
+        tool("secret", seed, "set", AWKWARD)
         for step, node in enumerate(c.nodes):
             with subprocess.Popen([PROGRAM, "secret", seed, "generate"], stdout=subprocess.PIPE, env=environment()) as change:
                 assert change.stdout is not None

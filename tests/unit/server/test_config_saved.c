@@ -98,6 +98,10 @@ START_TEST(words_of_a_list_may_come_as_one)
     gives(config_read_toml, BYTES("save = [\"900 1\", \"300 10\"]\n"), "save", "900 1 300 10");
     gives(config_read_toml, BYTES("save = [[900, 1], [300, 10]]\n"), "save", "900 1 300 10");
     refused(config_read_redis, BYTES("timeout \"7 8\"\n"), "integer");
+    gives(config_read_redis, BYTES("cluster-secret-accept none 'a secret of five words'\n"), "cluster-secret-accept",
+          "none \"a secret of five words\"");
+    gives(config_read_toml, BYTES("cluster-secret-accept = [\"a secret of five words\"]\n"), "cluster-secret-accept",
+          "\"a secret of five words\"");
 }
 END_TEST
 
