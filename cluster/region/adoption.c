@@ -74,12 +74,15 @@ static void forget_map(struct cluster *c)
 
 /* ---- The new roles ---- */
 
-static void drop_surplus_slots(struct cluster *c)
+/* A replica only marks them, in case it takes over before it has its master's data. */
+static void drop_surplus_slots(struct cluster *c, const struct node *master)
 {
     for (unsigned s = 0; s < SLOTS && !region_has_bug(c, REGION_BUG_SURPLUS_KEPT); s++) {
-        if (c->owner[s] == c->myself || cluster_slot_keys(c, (slot_t)s) == 0)
+        if (c->owner[s] == master || cluster_slot_keys(c, (slot_t)s) == 0)
             continue;
         slots_set_dropping(c, (slot_t)s, true);
+        if (master != c->myself)
+            continue;
         bit_set(c->lost, s);
         c->any_lost = true;
     }
@@ -120,11 +123,13 @@ static void take_own_role(struct cluster *c)
     if (master == me) {
         uint64_t copy = activation_find_master(&c->region->activation, me->id)->copy;
 
-        drop_surplus_slots(c);
+        drop_surplus_slots(c, me);
         if (copy != 0 && copy != sync_self(c).copy)
             stepdown_note_loss(c);
     } else if (master != NULL && c->replication) {
         role_follow(c, master);
+        if (!node_is_standby(me))
+            drop_surplus_slots(c, master);
     }
 }
 
