@@ -373,7 +373,7 @@ void election_cancel(struct cluster *c)
 
 /* ---- The winner ---- */
 
-static void take_over(struct cluster *c)
+static void take_over(struct cluster *c, bool by_force)
 {
     struct node *me = c->myself, *old = me->master;
     uint64_t basis;
@@ -393,8 +393,10 @@ static void take_over(struct cluster *c)
 
         if (c->owner[slot] != old)
             continue;
-        if (given_up && goes_on) { /* one claim at a time */
+        /* There is one claim at a time. And without votes, the old master may have been the only voter that knew the new owner. */
+        if (given_up && (goes_on || by_force)) {
             slots_unassign(c, (slot_t)slot);
+            bit_set(c->ownership->forgone, slot);
             continue;
         }
         slots_assign(c, (slot_t)slot, me);
@@ -422,7 +424,7 @@ void election_conclude(struct cluster *c, bool by_force)
                    (unsigned long long)e->epoch, e->votes);
         node_set_config_epoch(c, c->myself, e->epoch);
     }
-    take_over(c);
+    take_over(c, by_force);
 }
 
 /* Those of this election that count. */

@@ -12,13 +12,16 @@
 #include "cluster/placement/spread.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/sync_role.h"
+#include "cluster/sync/sync_shard.h"
 
 void role_follow(struct cluster *c, struct node *master)
 {
+    const bool stays_in_shard = node_same_shard(master, c->myself);
+
     check(master != c->myself && c->replication);
     sync_role_on_follow(c, master);
-    c->failover->changed_shard |= !node_same_shard(master, c->myself);
-    if (!node_same_shard(master, c->myself) && c->failover->lost_since != 0) {
+    c->failover->changed_shard |= !stays_in_shard;
+    if (!stays_in_shard && c->failover->lost_since != 0) {
         c->failover->lost_first = c->failover->lost_since;
         c->failover->lost_last = c->current_epoch;
     }
@@ -27,12 +30,15 @@ void role_follow(struct cluster *c, struct node *master)
     slots_clear_marks(c);
     claim_forget_all(c, c->myself);
     node_make_replica(c, c->myself, master);
-    /* The data set is replaced as a whole. */
+    /* The data set is replaced as a whole, except that a successor goes on with the deletions. This node may take over again first. */
+    if (!stays_in_shard || sync_is_active(c)) {
+        memset(c->dropping, 0, sizeof c->dropping);
+        c->dropping_count = 0;
+    }
     memset(c->lost, 0, sizeof c->lost);
-    memset(c->dropping, 0, sizeof c->dropping);
     c->any_lost = false;
     memset(c->ownership->arriving, 0, sizeof c->ownership->arriving);
-    c->dropping_count = c->ownership->arriving_count = 0;
+    c->ownership->arriving_count = 0;
     inherit_forget(c);
     c->repl_whole = c->repl_unconfirmed = c->repl_link_up = false;
     c->repl_heard = c->now;

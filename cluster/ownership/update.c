@@ -78,6 +78,16 @@ static bool has_copy(const struct cluster *c, const struct node *s, slot_t slot)
     return bit_get(c->departing, slot) || bit_get(c->claimed, slot) || node_same_shard(s, c->myself) || ledger_offers(c, slot, s);
 }
 
+/* Rule 4, of a slot that the former master had given up. Returns whether its keys are still here, and takes the mark away. */
+static bool take_forgone(struct cluster *c, slot_t slot)
+{
+    if (!bit_get(c->ownership->forgone, slot))
+        return false;
+    bit_clear(c->ownership->forgone, slot);
+    return c->owner[slot] == NULL && node_is_master(c->myself) && !sync_is_active(c) && !bit_get(c->dropping, slot) &&
+           !bit_get(c->ownership->arriving, slot) && cluster_slot_keys(c, slot) > 0;
+}
+
 static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
 {
     struct node *owner = c->owner[slot];
@@ -109,7 +119,7 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         bit_set(c->lost, slot);
         c->any_lost = true;
         slots_set_dropping(c, slot, true);
-    } else if (owner == c->myself && has_keys && c->migrating[slot] == NULL) {
+    } else if (take_forgone(c, slot) || (owner == c->myself && has_keys && c->migrating[slot] == NULL)) {
         slots_set_importing(c, slot, claim->s);
         claim->kept++;
     } else if (owner != c->myself && has_keys && c->ownership->inherit.migrating[slot] == NULL) {

@@ -150,6 +150,7 @@ RUNS = [
     *[Run(f"the slot migrations of seed {seed} keep their promises", f"--moving --seed {seed}")
       for seed in (21024, 22837, 23666, 25933, 26639, 31890, 50403)],
     Run("a replica that takes over just after it has adopted a promotion deletes its surplus keys", "--regions --seed 336"),
+    Run("a TAKEOVER does not take back a moved slot whose keys were being deleted", "--regions --seed 929"),
     # These seeds have found faults of the checker.
     Run("a winner whose stall was undetected is replaced in turn", "--sync --sick --seed 130523"),
     Run("a record that is lost with a sick shard's only member does not count as a copy", "--sync --sick --seed 133425"),

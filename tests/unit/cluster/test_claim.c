@@ -3,6 +3,7 @@
  */
 #include "scene.h"
 
+#include "cluster/failover/election.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/handover.h"
 #include "tests/unit/suite.h"
@@ -188,12 +189,27 @@ START_TEST(claim__of_what_the_master_had_given_up_yields_to_anybody_who_has_it)
     scene_claims(s.a, 1, 5000);
     lab_say(&s.l, s.a, CODEC_PING);
     ck_assert_ptr_eq(s.l.core->owner[0], lab_node(&s.l, s.a));
-    scene_take_over(&s);
+    scene_copy(&s);
+    election_conclude(s.l.core, false);
     ck_assert(cluster_slot_claimed(s.l.core, 0) && !cluster_slot_claimed(s.l.core, 1));
     bit_set(s.c->slots, 0);
     lab_say(&s.l, s.c, CODEC_PING);
     ck_assert_uint_lt(s.c->config_epoch, s.l.core->myself->config_epoch);
     ck_assert_ptr_eq(s.l.core->owner[0], lab_node(&s.l, s.c));
+    ck_assert_ptr_eq(s.l.core->owner[1], s.l.core->myself);
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(claim__of_what_the_master_had_given_up_is_not_made_by_a_takeover)
+{
+    struct shard s;
+
+    scene_open_shard(&s);
+    scene_claims(s.a, 1, 5000);
+    lab_say(&s.l, s.a, CODEC_PING);
+    scene_take_over(&s);
+    ck_assert_ptr_null(s.l.core->owner[0]);
     ck_assert_ptr_eq(s.l.core->owner[1], s.l.core->myself);
     lab_close(&s.l);
 }
@@ -277,6 +293,7 @@ int main(void)
     tcase_add_test(tests, claim__its_epoch_is_below_what_a_majority_has_seen);
     tcase_add_test(tests, claim__a_message_from_before_it_frees_no_slot);
     tcase_add_test(tests, claim__of_what_the_master_had_given_up_yields_to_anybody_who_has_it);
+    tcase_add_test(tests, claim__of_what_the_master_had_given_up_is_not_made_by_a_takeover);
     tcase_add_test(tests, claim__is_not_made_by_who_has_voted_for_its_own_replica);
     tcase_add_test(tests, claim__is_not_made_by_who_is_not_heard_by_a_majority);
     tcase_add_test(tests, claim__goes_back_to_a_source_that_was_never_heard_without_the_slots);
