@@ -152,6 +152,7 @@ RUNS = [
     Run("a replica that takes over just after it has adopted a promotion deletes its surplus keys", "--regions --seed 336"),
     Run("a TAKEOVER does not take back a moved slot whose keys were being deleted", "--regions --seed 929"),
     # These seeds have found faults of the checker.
+    Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),
     Run("a winner whose stall was undetected is replaced in turn", "--sync --sick --seed 130523"),
     Run("a record that is lost with a sick shard's only member does not count as a copy", "--sync --sick --seed 133425"),
     Run("a record that is lost with a shard's only member does not count as a copy", "--sync --seed 500000472"),

@@ -54,10 +54,27 @@ static void repair_all(struct scene *scene)
     turmoil_end(scene);
 }
 
+/* A promotion during slot moves can split a shard. The operator must then add a machine, which the simulator does not have. */
+static bool has_too_few_standby_nodes(struct scene *scene)
+{
+    const struct generation *newest = scene->regions.audit.newest;
+    unsigned masters = 0;
+
+    for (const struct server *s = scene->servers; s < scene->servers + scene->layout.nodes; s++)
+        masters += server_is_up(s) && server_core(s)->generation == newest->number && node_is_voter(server_core(s)->myself);
+    return masters > regions_size(scene, 1 - newest->region);
+}
+
+/* The promotion may be committed only during the wait. */
+static const char *settled_as_far_as_possible(struct scene *scene, msec_t since)
+{
+    return has_too_few_standby_nodes(scene) ? conditions_active_settled(scene, since) : conditions_settled(scene, since);
+}
+
 static void settle(struct scene *scene, const char *after)
 {
     repair_all(scene);
-    conditions_await(scene, after, SETTLE_MS, conditions_settled);
+    conditions_await(scene, after, SETTLE_MS, settled_as_far_as_possible);
     scene->regions.audit.has_lost_disk = false;
 }
 
@@ -420,17 +437,6 @@ static void play_abandoned_promotion(struct scene *scene)
     conditions_await(scene, "a removed region has returned", SETTLE_MS, conditions_serving);
 }
 
-/* A promotion during slot moves can split a shard. The operator must then add a machine, which the simulator does not have. */
-static bool has_too_few_standby_nodes(struct scene *scene)
-{
-    const struct generation *newest = scene->regions.audit.newest;
-    unsigned masters = 0;
-
-    for (const struct server *s = scene->servers; s < scene->servers + scene->layout.nodes; s++)
-        masters += server_is_up(s) && server_core(s)->generation == newest->number && node_is_voter(server_core(s)->myself);
-    return masters > regions_size(scene, 1 - newest->region);
-}
-
 void episodes_play(struct scene *scene)
 {
     static const struct episode {
@@ -460,12 +466,9 @@ void episodes_play(struct scene *scene)
 
         scene_log(scene, 0, "the next episode is %s", episode->name);
         episode->play(scene);
-        if (has_too_few_standby_nodes(scene)) {
-            repair_all(scene);
-            conditions_await(scene, episode->name, SETTLE_MS, conditions_active_settled);
-            return;
-        }
         settle(scene, episode->name);
+        if (has_too_few_standby_nodes(scene))
+            return;
     }
     if (!scene->checker.failed && scene_one_in(scene, 2))
         play_abandoned_promotion(scene);
