@@ -14,6 +14,7 @@
 #include "cluster/failover/ballot.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
+#include "cluster/ownership/epoch.h"
 
 bool claim_yields(const struct cluster *c, const struct node *n, slot_t slot, uint64_t basis)
 {
@@ -27,9 +28,9 @@ bool claim_gives_way(const struct cluster *c, slot_t slot, const struct node *n,
 {
     const struct node *owner = c->owner[slot];
 
-    /* Not to the source itself, which has not heard of it; nor to the target from whom its replica took over. */
+    /* Not to the source itself, unless that may have taken the slot back; nor to the target from whom its replica took over. */
     return bit_get(c->claimed, slot) && owner->claim_basis < epoch && !node_same_shard(owner, n) &&
-           (owner != c->myself || c->imported[slot] != n);
+           (owner != c->myself || c->imported[slot] != n || epoch_is_of_later_block(epoch, owner->claim_basis));
 }
 
 void claim_open(struct cluster *c, slot_t slot, uint64_t basis)

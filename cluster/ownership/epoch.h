@@ -34,4 +34,15 @@ void epoch_reserve(struct cluster *c, uint64_t above);
 bool epoch_is_reserved(const struct cluster *c, uint64_t above);
 bool epoch_take_reserved(struct cluster *c, uint64_t above);
 
+/*
+ * A source takes slots back by an epoch of a later block than any that it has had. So a target can tell, even after further epochs, that
+ * the source may have done so since it had the epoch `before`.
+ */
+enum { EPOCH_BLOCK = 1000 };
+
+static inline bool epoch_is_of_later_block(uint64_t epoch, uint64_t before)
+{
+    return epoch / EPOCH_BLOCK > before / EPOCH_BLOCK;
+}
+
 #endif

@@ -85,11 +85,20 @@ static bool is_being_replaced(const struct cluster *core)
     return ballot_epoch_of(core, core->myself) != core->myself->config_epoch;
 }
 
-bool handover_may_claim(const struct cluster *core, const struct handover *h)
+bool handover_is_starting(const struct cluster *core)
 {
+    return node_is_voter(core->myself) && !core->ok && core->now < core->failover->ok_from;
+}
+
+bool handover_may_claim(const struct cluster *core, const struct handover *h, uint64_t source_epoch)
+{
+    const struct node *source = node_find(core, h->source);
+
+    if (source != NULL && epoch_is_of_later_block(source->config_epoch, source_epoch))
+        return false;
     if (!node_is_master(core->myself) || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_CLAIM_CUT_OFF) == 0))
         return false;
-    if (core->myself->open_count > 0 || is_being_replaced(core))
+    if (core->myself->open_count > 0 || is_being_replaced(core) || handover_is_starting(core))
         return false;
     for (size_t i = 0; i < h->slot_count; i++)
         if ((!is(core->owner[h->slots[i]], h->source) && (core->planted_bugs & CLUSTER_BUG_CLAIM_OF_OTHERS) == 0) ||
@@ -137,5 +146,5 @@ bool handover_may_take_back(const struct cluster *core, const struct handover *h
 
 uint64_t handover_above(const struct handover_owners *o)
 {
-    return o->current + EPOCH_AHEAD;
+    return ((o->current + EPOCH_AHEAD) / EPOCH_BLOCK + 1) * EPOCH_BLOCK;
 }

@@ -38,12 +38,15 @@ enum handover_problem {
 /* May the slots begin to arrive? Not FINE: *slot is the one it is about, if it is about one. */
 enum handover_problem handover_may_arrive(const struct cluster *core, const struct handover *h, slot_t *slot);
 
+/* A master that has just started may not have heard yet that it was replaced. The epoch of a claim would give it its old slots back. */
+bool handover_is_starting(const struct cluster *core);
+
 /*
  * May they be claimed now? Only while they are the source's and marked as arriving, and only by a master that a majority has heard lately:
  * the others' claim would win over writes that were taken here meanwhile. Nor while a vote of this node's own may make another one the
- * owner of what is here: a claim's epoch would win over it.
+ * owner of what is here: a claim's epoch would win over it. Nor if the source may have taken them back since FINISH named source_epoch.
  */
-bool handover_may_claim(const struct cluster *core, const struct handover *h);
+bool handover_may_claim(const struct cluster *core, const struct handover *h, uint64_t source_epoch);
 
 /*
  * Claims of either side take an epoch above which no election can have stayed: asked for by CLUSTER_EVENT_RESERVE (again, if others
@@ -78,7 +81,7 @@ enum handover_verdict handover_judge(const struct cluster *core, const struct ha
 /* Still true when it is done? Behind handover_reserved. */
 bool handover_may_take_back(const struct cluster *core, const struct handover *h);
 
-/* Greater than any epoch that a claim which was not heard of can have. */
+/* Greater than any epoch that a claim which was not heard of can have, and in a later block (epoch.h). */
 uint64_t handover_above(const struct handover_owners *o);
 
 #endif

@@ -99,7 +99,8 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         return;
     }
     /* The source has moved on for other reasons; the slot is ours all the same, and its new epoch is what we took it from. */
-    if (owner == c->myself && bit_get(c->claimed, slot) && c->imported[slot] == claim->s && owner->claim_basis < claim->epoch)
+    if (owner == c->myself && bit_get(c->claimed, slot) && c->imported[slot] == claim->s && owner->claim_basis < claim->epoch &&
+        !epoch_is_of_later_block(claim->epoch, owner->claim_basis))
         owner->claim_basis = claim->epoch;
     if (!may_take(c, slot, claim) || (owner == NULL && c->now < c->ownership->free_until && bit_get(c->ownership->free, slot)))
         return;

@@ -47,6 +47,19 @@ static void read_settled(void *context, struct cluster *core)
     *(bool *)context = handover_is_settled(core);
 }
 
+static void read_starting(void *context, struct cluster *core)
+{
+    *(bool *)context = handover_is_starting(core);
+}
+
+static bool is_starting(struct moves *m)
+{
+    bool starting;
+
+    cluster_service_read(m->service, read_starting, &starting);
+    return starting;
+}
+
 static bool is_settled(struct moves *m)
 {
     bool settled;
@@ -74,7 +87,7 @@ static void wait_reserved(struct move *v, uint64_t above, msec_t end)
     struct moves *m = v->moves;
     msec_t asked = 0;
 
-    while (!move_reserved(m, above, &asked) || !is_settled(m)) {
+    while (!move_reserved(m, above, &asked) || !is_settled(m) || is_starting(m)) {
         if (clock_steady_ms() >= end || moves_stopping(m) || !atomic_load(&v->live))
             return;
         clock_nap_ms(1);
@@ -150,7 +163,7 @@ static enum err compare(struct call *c, struct move *v)
 struct claim {
     struct move *v;
     uint64_t epoch; /* of the source */
-    bool is_early;  /* refused because another claim is still open, or has used the reserved epoch */
+    bool is_early;  /* refused because the node has just started, or another claim is still open or has used the reserved epoch */
 };
 
 bool arrive_take_up(struct move *v)
@@ -171,9 +184,9 @@ static bool may_claim(void *context, struct cluster *core)
     struct cluster_service *service = claim->v->moves->service;
     const struct handover h = move_handover(claim->v);
 
-    claim->is_early = !handover_reserved(core, claim->epoch) || !handover_is_settled(core);
+    claim->is_early = !handover_reserved(core, claim->epoch) || !handover_is_settled(core) || handover_is_starting(core);
     return !claim->is_early && !cluster_service_writes_held(service) && cluster_service_may_write(service) &&
-           handover_may_claim(core, &h) && arrive_take_up(claim->v);
+           handover_may_claim(core, &h, claim->epoch) && arrive_take_up(claim->v);
 }
 
 /* Jobs that finish together wait for the same epoch. One of them takes it, and the others wait again. */

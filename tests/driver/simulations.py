@@ -151,6 +151,8 @@ RUNS = [
       for seed in (21024, 22837, 23666, 25933, 26639, 31890, 50403)],
     Run("a replica that takes over just after it has adopted a promotion deletes its surplus keys", "--regions --seed 336"),
     Run("a TAKEOVER does not take back a moved slot whose keys were being deleted", "--regions --seed 929"),
+    Run("a target whose FINISH is late does not claim slots that the source has taken back", "--moving --seed 1931"),
+    Run("a replaced master that has just started claims no slot", "--moving --seed 5615"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),
     Run("a winner whose stall was undetected is replaced in turn", "--sync --sick --seed 130523"),

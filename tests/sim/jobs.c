@@ -327,7 +327,7 @@ static void try_claim(struct jobs *j, struct job *v)
 {
     const struct handover h = handover_of(v);
 
-    if (!v->live || stock_holds_writes(j->stock, v->to) || !handover_may_claim(node_at(j, v->to)->core, &h)) {
+    if (!v->live || stock_holds_writes(j->stock, v->to) || !handover_may_claim(node_at(j, v->to)->core, &h, v->finish_epoch)) {
         answer(j, v, false);
         give_up(j, v);
         return;

@@ -142,7 +142,7 @@ static void target_turn(struct scene *scene, struct async_move *m, slot_t slot)
         return;
     } else if (!handover_reserved(server_core(s), m->source_epoch)) {
         tell(s, CLUSTER_EVENT_RESERVE, slot, m->source_epoch);
-    } else if (handover_may_claim(server_core(s), &job)) {
+    } else if (handover_may_claim(server_core(s), &job, m->source_epoch)) {
         scene_log(scene, s->index, "claims slot %u", slot);
         scene->counts.moves++;
         m->target.is_running = false;

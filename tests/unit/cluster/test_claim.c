@@ -233,12 +233,12 @@ START_TEST(claim__is_not_made_by_who_has_voted_for_its_own_replica)
     job.source = source;
     job.target = me.id;
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
-    ck_assert(handover_may_claim(t.l.core, &job));
+    ck_assert(handover_may_claim(t.l.core, &job, 2));
     t.r->mflags |= CODEC_MFLAG_FORCE_ACK;
     t.r->current_epoch = t.l.core->current_epoch + 1;
     lab_say(&t.l, t.r, CODEC_AUTH_REQUEST);
     ck_assert_ptr_nonnull(lab_sent(&t.l, CODEC_AUTH_ACK, 0));
-    ck_assert(!handover_may_claim(t.l.core, &job));
+    ck_assert(!handover_may_claim(t.l.core, &job, 2));
     lab_close(&t.l);
 }
 END_TEST
@@ -254,11 +254,11 @@ START_TEST(claim__is_not_made_by_who_is_not_heard_by_a_majority)
     job.target = t.l.core->myself->id;
     scene_slot(&t.l, CLUSTER_EVENT_ARRIVING, 5001);
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
-    ck_assert(handover_may_claim(t.l.core, &job));
+    ck_assert(handover_may_claim(t.l.core, &job, 2));
     lab_ticks_alive(&t.l, 3 * LAB_TIMEOUT_MS, (struct peer *[]){t.r, t.e}, 2);
-    ck_assert(!handover_may_claim(t.l.core, &job));
+    ck_assert(!handover_may_claim(t.l.core, &job, 2));
     t.l.core->planted_bugs = CLUSTER_BUG_CLAIM_CUT_OFF;
-    ck_assert(handover_may_claim(t.l.core, &job)); /* it is for this only */
+    ck_assert(handover_may_claim(t.l.core, &job, 2)); /* it is for this only */
     lab_close(&t.l);
 }
 END_TEST
@@ -274,6 +274,50 @@ START_TEST(claim__goes_back_to_a_source_that_was_never_heard_without_the_slots)
     offer.bytes = slice_str(t.c->id);
     lab_step(&t.l, &offer);
     t.c->current_epoch = t.c->config_epoch = t.l.core->current_epoch + 1;
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert_ptr_eq(t.l.core->owner[5001], lab_node(&t.l, t.c));
+    lab_close(&t.l);
+}
+END_TEST
+
+static uint64_t take_back_epoch(const struct town *t)
+{
+    return handover_above(&(struct handover_owners){.current = t->l.core->current_epoch}) + 1;
+}
+
+/* FINISH may be late, as after a stall, and the source's question may never arrive. */
+START_TEST(claim__is_not_made_after_the_source_has_taken_the_slots_back)
+{
+    struct town t;
+    struct handover job = {.slots = slots, .slot_count = 1};
+
+    scene_open_town(&t);
+    job.source = t.c->id;
+    job.target = t.l.core->myself->id;
+    scene_slot(&t.l, CLUSTER_EVENT_ARRIVING, 5001);
+    t.c->current_epoch = t.c->config_epoch = 100; /* it has imported other slots */
+    lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
+    ck_assert(handover_may_claim(t.l.core, &job, 2));
+    t.c->current_epoch = t.c->config_epoch = take_back_epoch(&t);
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert(!handover_may_claim(t.l.core, &job, 2));
+    ck_assert(handover_may_claim(t.l.core, &job, t.c->config_epoch));
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(claim__yields_to_a_source_that_has_taken_the_slots_back_by_a_smaller_epoch)
+{
+    struct town t;
+    uint64_t taken_back;
+
+    scene_open_town(&t);
+    taken_back = take_back_epoch(&t);
+    t.d->current_epoch = t.d->config_epoch = taken_back + 5;
+    lab_say(&t.l, t.d, CODEC_PING);
+    claim(&t);
+    ck_assert_uint_gt(t.l.core->myself->config_epoch, taken_back);
+    t.c->current_epoch = t.c->config_epoch = taken_back;
     lab_say(&t.l, t.c, CODEC_PING);
     ck_assert_ptr_eq(t.l.core->owner[5001], lab_node(&t.l, t.c));
     lab_close(&t.l);
@@ -297,5 +341,7 @@ int main(void)
     tcase_add_test(tests, claim__is_not_made_by_who_has_voted_for_its_own_replica);
     tcase_add_test(tests, claim__is_not_made_by_who_is_not_heard_by_a_majority);
     tcase_add_test(tests, claim__goes_back_to_a_source_that_was_never_heard_without_the_slots);
+    tcase_add_test(tests, claim__is_not_made_after_the_source_has_taken_the_slots_back);
+    tcase_add_test(tests, claim__yields_to_a_source_that_has_taken_the_slots_back_by_a_smaller_epoch);
     return suite_run("claim", tests);
 }
