@@ -1,5 +1,6 @@
 /*
- * report.c - SNAPSHOT REPORT; whose backup a manifest is: a cluster's or a group's by ids, a single node's by its address.
+ * report.c - SNAPSHOT REPORT; whose backup a manifest is: a cluster's or a group's by ids, a single node's by its address
+ * or its history.
  */
 #include "tools/snapshot/backup/report.h"
 
@@ -98,12 +99,12 @@ static bool is_of(const struct manifest *m, const struct known *k)
     return false;
 }
 
-/* After failovers, no master of a cluster may be in its last backup, but their histories continue it. */
+/* After failovers, none of the present masters may be in the last backup, but their histories continue it. */
 static enum err newest_of(const struct catalog *c, const struct known *k, int64_t *time_ms)
 {
     size_t owner = CATALOG_NONE;
 
-    for (size_t i = 0; i < k->count && k->ids[i][0] != '\0' && owner == CATALOG_NONE; i++)
+    for (size_t i = 0; i < k->count && k->group.id[0] == '\0' && owner == CATALOG_NONE; i++)
         TRY(owners_of_link(c, k->links[i], &owner));
     for (size_t i = c->backup_count; i-- > 0;) {
         const struct catalog_backup *b = &c->backups[i];

@@ -14,6 +14,7 @@
 #include "tools/snapshot/restore/drill.h"
 #include "tools/snapshot/timeline/archived.h"
 #include "tools/snapshot/timeline/lost_run.h"
+#include "tools/snapshot/timeline/owner_choice.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -278,15 +279,41 @@ static bool drill_passes(struct verify *v, const struct plan_options *o)
 /* Without --until, the backup is restored as it is, and then as far as the archive reaches. */
 static void verify_restore(struct verify *v, const char *name, size_t owner)
 {
-    const struct catalog_owner *of = owner != CATALOG_NONE ? &v->catalog->owners[owner] : NULL;
+    const struct catalog *c = v->catalog;
+    const struct catalog_owner *of = owner != CATALOG_NONE ? &c->owners[owner] : NULL;
+    const struct catalog_backup *latest = of != NULL ? sources_backup_before(c, owner, &(struct until){.wanted = false}, 0) : NULL;
     struct plan_options o = {.name = name, .until = until_text, .owner = of != NULL ? of->id : owner_name};
 
-    if (of != NULL && of->newest->partial && until_text == NULL)
-        o.name = of->newest->name;
-    if (drill_passes(v, &o) && until_text == NULL && of != NULL && v->open_gaps == 0 && of->seen_ms > of->newest->manifest.time_ms) {
+    if (latest != NULL && (latest->partial || latest->rival != CATALOG_NONE) && until_text == NULL) /* "latest" would ask for a choice */
+        o.name = latest->name;
+    if (!drill_passes(v, &o) || until_text != NULL || latest == NULL || owner_choice_is_leftover(c, owner))
+        return;
+    if (v->open_gaps == 0 && of->seen_ms > of->newest->manifest.time_ms) {
         o.until = "latest";
         (void)drill_passes(v, &o);
     }
+}
+
+/* The last line says "ok" only if the command succeeds, so the report is sent before it. */
+static enum err verify_conclude(const struct verify *v)
+{
+    const char *status = "ok";
+    enum err e = OK;
+
+    if (v->findings > 0) {
+        status = "damaged";
+        e = err_set(ERR_CORRUPT, "the repository is damaged: take a new backup into a new repository");
+    } else if (v->failed_drills > 0) {
+        status = "not-restored";
+        e = err_set(ERR_CORRUPT, "the test restore has failed for the reason above");
+    } else if (v->open_gaps > 0) {
+        status = "gap";
+        e = err_set(ERR_NOT_FOUND, "the archive has a gap, so the latest writes cannot be restored: remove its cause and take a backup");
+    } else if (report && (e = report_verified(v->catalog, &asked)) != OK) {
+        status = "not-reported";
+    }
+    printf("status:%s\n", status);
+    return e;
 }
 
 static enum err verify_all(struct verify *v, const char *name)
@@ -319,15 +346,9 @@ static enum err verify_all(struct verify *v, const char *name)
             verify_without_backup(v, i);
     if (restore && (strcmp(name, "latest") != 0 || c->backup_count == 0 || (only != CATALOG_NONE && c->owners[only].newest == NULL)))
         verify_restore(v, name, CATALOG_NONE);
-    printf("backups:%zu\nread:%s in %.1f s\nfindings:%" PRIu64 "\nstatus:%s\n", c->backup_count, progress_bytes(v->progress.done, size),
-           seconds, v->findings, v->findings > 0 ? "damaged" : v->failed_drills > 0 ? "not-restored" : v->open_gaps > 0 ? "gap" : "ok");
-    if (v->findings > 0)
-        return err_set(ERR_CORRUPT, "the repository is damaged: take a new backup into a new repository");
-    if (v->failed_drills > 0)
-        return err_set(ERR_CORRUPT, "the test restore has failed for the reason above");
-    if (v->open_gaps > 0)
-        return err_set(ERR_NOT_FOUND, "the archive has a gap, so the latest writes cannot be restored: remove its cause and take a backup");
-    return report ? report_verified(c, &asked) : OK;
+    printf("backups:%zu\nread:%s in %.1f s\nfindings:%" PRIu64 "\n", c->backup_count, progress_bytes(v->progress.done, size), seconds,
+           v->findings);
+    return verify_conclude(v);
 }
 
 static enum err verify(const char **words, size_t count)

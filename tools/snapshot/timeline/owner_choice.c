@@ -16,24 +16,20 @@ static bool has_data(const struct catalog *c, size_t owner)
     return b != NULL && (b->manifest.cluster || b->manifest.nodes[0].position > 0 || catalog_archives(c, owner));
 }
 
-/*
- * Without an archive, only backups of the whole cluster relate its shards. When those are pruned, the backup of a shard that has been
- * removed is an owner of its own, and older than all that the cluster has.
- */
-static bool is_leftover_shard(const struct catalog *c, size_t owner)
+bool owner_choice_is_leftover(const struct catalog *c, size_t owner)
 {
-    if (c->owners[owner].newest == NULL || catalog_archives(c, owner))
+    if (c->owners[owner].newest == NULL)
         return false;
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
         if (b->damage == NULL && !b->partial)
-            return b->manifest.cluster && b > c->owners[owner].newest;
+            return b->manifest.cluster && b->manifest.time_ms > c->owners[owner].seen_ms;
     return false;
 }
 
 static void warn_of_leftover_shards(const struct catalog *c)
 {
     for (size_t i = 0; i < c->owner_count; i++)
-        if (is_leftover_shard(c, i))
+        if (owner_choice_is_leftover(c, i))
             fprintf(stderr, "warning: owner %s has only older backups of a single shard, and is not considered\n", c->owners[i].id);
 }
 
@@ -46,7 +42,7 @@ enum err owner_choice_make(const struct owner_request *q, size_t *out)
         if (c->owners[i].newest != NULL && c->owners[i].origin != CATALOG_DISCARDED) {
             *out = i;
             with_backups++;
-            if (has_data(c, i) && !is_leftover_shard(c, i)) {
+            if (has_data(c, i) && !owner_choice_is_leftover(c, i)) {
                 with_data++;
                 last_with_data = i;
             }

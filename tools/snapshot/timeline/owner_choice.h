@@ -15,6 +15,12 @@ struct owner_request {
     const struct until *until;
 };
 
+/*
+ * Whether an owner has only backups of a single shard, and had ended before the oldest backup of a whole cluster. A removed shard becomes
+ * such an owner when prune has deleted what related it to its cluster. It may even have the id that the cluster had.
+ */
+bool owner_choice_is_leftover(const struct catalog *c, size_t owner);
+
 /* The owner of the backup "latest". */
 enum err owner_choice_make(const struct owner_request *q, size_t *out) WARN_UNUSED;
 

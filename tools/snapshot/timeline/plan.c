@@ -85,6 +85,9 @@ static enum err latest_check(const struct planning *p)
             catalog_root(c, b->histories[0]) != catalog_root(c, p->backup->histories[0]))
             return err_set(ERR_INVALID, "this cluster has only backups of single shards: name the backup to use");
     }
+    if (owner_choice_is_leftover(c, p->owner))
+        return err_set(ERR_INVALID, "owner %s is only a shard that its cluster may have removed: name %s to restore it, or leave out "
+                                    "--owner", c->owners[p->owner].id, p->backup->name);
     if (p->backup->partial)
         fprintf(stderr, "warning: backup %s is of one shard, and lacks the other slots of its cluster\n", p->backup->name);
     return replaced_check(p);
