@@ -126,6 +126,11 @@ bool catalog_began_with_slots(const struct catalog_run *r)
     return r->notes.changes.count > 0 && r->notes.changes.all[0].time_ms <= r->notes.started_ms + PROMOTION_MS_MAX;
 }
 
+lsn_t catalog_changed_until(const struct catalog_backup *b, size_t node)
+{
+    return node == 0 && b->settings.ends_with_marks ? b->settings.unchanged_since : b->manifest.nodes[node].position;
+}
+
 msec_t catalog_began_ms(const struct catalog_history *h)
 {
     return h->first_frame_ms != 0 && (h->started_ms == 0 || h->first_frame_ms < h->started_ms) ? h->first_frame_ms : h->started_ms;

@@ -76,6 +76,7 @@ struct catalog_owner {
     size_t from;                         /* the owner that it was restored or split from; CATALOG_NONE: not known */
     const struct catalog_backup *newest; /* NULL: it only archives */
     msec_t started_ms, seen_ms;
+    size_t first_history;
     size_t overlapping; /* a history that began while its old master lived on, so it was an owner of its own for a time; CATALOG_NONE */
     /* Of CATALOG_SPLIT: */
     size_t from_history;   /* the one that it ran beside */
@@ -110,6 +111,9 @@ void catalog_free(struct catalog *c); /* accepts NULL */
 
 /* Whether the master of a run had its first slots from the start, as after a promotion. */
 bool catalog_began_with_slots(const struct catalog_run *r);
+
+/* The position after which the log of a backup's node has no change of data. */
+lsn_t catalog_changed_until(const struct catalog_backup *b, size_t node);
 
 /* The first time at which a history is known to have had a master; 0: none. */
 msec_t catalog_began_ms(const struct catalog_history *h);

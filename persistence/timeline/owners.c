@@ -167,6 +167,26 @@ static bool overlap(const struct catalog_history *old, const struct catalog_hist
     return old->seen_ms > young->started_ms && !in_same_replica_group(old, young) && !is_of_other_generation(old, young);
 }
 
+/* A master that has been replaced in a synchronous shard can still log writes, but it never acknowledges them. */
+static bool has_backup_beyond(const struct catalog *c, size_t history, lsn_t branch, msec_t replaced_ms)
+{
+    for (const struct catalog_backup *b = c->backups; c->histories[history].backed_up > branch && b < c->backups + c->backup_count; b++)
+        for (size_t node = 0; b->damage == NULL && node < b->manifest.count; node++)
+            if (b->histories[node] == history && catalog_changed_until(b, node) > branch &&
+                !(node == 0 && b->settings.is_uncommitted && b->manifest.time_ms > replaced_ms))
+                return true;
+    return false;
+}
+
+/* A master that was failed over at its end had not been replaced by an earlier promotion, which was then an experiment. */
+static bool has_later_successor(const struct catalog *c, size_t history)
+{
+    for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++)
+        if (h->parent == history && h->wrote && h->started_ms >= c->histories[history].seen_ms)
+            return true;
+    return false;
+}
+
 /*
  * In a failover the old master may live a little longer, but it takes no more writes and soon ends or steps down. It runs side by side with
  * the new one if it has data that the new one lacks in a backup, or if it goes on writing. Unless it has stepped down, it is enough
@@ -179,7 +199,7 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 
     if (is_of_other_generation(old, young))
         return false;
-    if (old->backed_up > branch)
+    if (has_backup_beyond(g->c, earlier, branch, young->started_ms))
         return true;
     if (!overlap(old, young))
         return false;
@@ -187,6 +207,8 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
         return true;
     if (old->last_run != NULL && old->last_run->notes.stepped_down)
         return false;
+    if (has_later_successor(g->c, earlier))
+        return true;
     return first_write(g, earlier, branch, 0) != 0 || old->seen_ms - young->started_ms > young->seen_ms - old->seen_ms;
 }
 
@@ -314,6 +336,18 @@ static lsn_t idle_until(struct grouping *g, size_t earlier, size_t later)
     return last->run.reached;
 }
 
+/*
+ * Two owners are siblings if prune has deleted all that was seen of their common ancestor. The repository then no longer shows which of
+ * them had its name, so the earlier one takes that of its own first history.
+ */
+static void rename_sibling(struct catalog *c, struct catalog_owner *earlier, size_t later)
+{
+    lsn_t end;
+
+    if (!catalog_descends(c, later, earlier->first_history, &end) && catalog_root(c, later) == catalog_root(c, earlier->first_history))
+        memcpy(earlier->id, c->histories[earlier->first_history].replid, CATALOG_OWNER_ID_BYTES);
+}
+
 /* An owner is named after the history that it began with. */
 static void owner_add(struct grouping *g, size_t first)
 {
@@ -322,6 +356,7 @@ static void owner_add(struct grouping *g, size_t first)
     size_t root = g->beside[first] != CATALOG_NONE || c->histories[first].discarded ? first : catalog_root_since_reset(c, first);
 
     *o = (struct catalog_owner){.from = CATALOG_NONE, .overlapping = CATALOG_NONE, .from_history = g->beside[first]};
+    o->first_history = first;
     o->started_ms = c->histories[first].started_ms;
     memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);
     if (c->histories[first].discarded) {
@@ -331,6 +366,8 @@ static void owner_add(struct grouping *g, size_t first)
         o->origin = CATALOG_SPLIT;
         o->from = c->histories[g->beside[first]].owner;
         o->from_idle_until = idle_until(g, g->beside[first], first);
+        if (o->from != CATALOG_NONE)
+            rename_sibling(c, &c->owners[o->from], first);
     } else if (restored_is_marked(c->histories[root].replid)) {
         o->origin = CATALOG_RESTORED;
         o->from = owner_above(c, c->histories[root].parent);
@@ -338,11 +375,12 @@ static void owner_add(struct grouping *g, size_t first)
     c->histories[group_of(g, first)].owner = c->owner_count++;
 }
 
-/* A replica group is named after its own id, unless an earlier owner has that name. */
+/* A replica group is named after its own id. If it has split, that id could mean either part, and so it names none. */
 static void owner_name_by_group(struct catalog *c, struct catalog_owner *o)
 {
-    for (const struct catalog_owner *earlier = c->owners; earlier < o; earlier++)
-        if (strncmp(earlier->id, o->group_id, CATALOG_OWNER_ID_BYTES) == 0)
+    for (const struct catalog_owner *other = c->owners; other < c->owners + c->owner_count; other++)
+        if (other != o && other->origin != CATALOG_DISCARDED && other->group_id != NULL &&
+            strncmp(other->group_id, o->group_id, CATALOG_OWNER_ID_BYTES) == 0)
             return;
     memcpy(o->id, o->group_id, CATALOG_OWNER_ID_BYTES);
 }

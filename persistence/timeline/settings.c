@@ -25,6 +25,13 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
         s->is_replica = slice_is(value, "yes");
     } else if (slice_is(name, "cut-off")) {
         s->is_cut_off = slice_is(value, "yes");
+    } else if (slice_is(name, "last-frame") && num_parse_u64(value, &number) && number <= INT64_MAX) {
+        s->last_frame_ms = (msec_t)number;
+    } else if (slice_is(name, "unchanged-since") && num_parse_u64(value, &number)) {
+        s->ends_with_marks = true;
+        s->unchanged_since = number;
+    } else if (slice_is(name, "uncommitted")) {
+        s->is_uncommitted = slice_is(value, "yes");
     } else if (slice_is(name, "shard-agreed") && num_parse_u64(value, &number) && number <= INT64_MAX) {
         s->shard_agreed_ms = (msec_t)number;
         s->misses_peer = number == 0;

@@ -1,5 +1,5 @@
 /*
- * settings.h - the directives that a node had at the time of a backup, as far as its guarantees depend on them.
+ * settings.h - the directives that a node had at the time of a backup, as far as its guarantees depend on them, and how current it was.
  *
  * They are a file of the backup, which is not restored. Backups of earlier versions lack it. Unknown lines are ignored.
  *
@@ -7,6 +7,9 @@
  *   sync-min-copies <number>
  *   replica yes                these two only if the node was one
  *   cut-off yes|no             whether its link to the master was down
+ *   last-frame <unix ms>       the time of the last frame of its log, if that is known
+ *   unchanged-since <position> only if the log has nothing but marks, such as pings, from there on
+ *   uncommitted yes            only if a failover may take back the end of the log
  *   shard-agreed <unix ms>     only if its shard or group has other nodes: since then, each has answered and had the same master; 0: not so
  *   group-id <40 hex>          these two only in a replica group
  *   group-name <name>
@@ -27,9 +30,11 @@ enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
 /* Zeroed: the backup does not record them. */
 struct settings {
     bool known, synchronous, is_replica, is_cut_off;
+    bool is_uncommitted, ends_with_marks;
     bool misses_peer; /* shard-agreed is 0 */
     uint64_t min_copies;
-    msec_t shard_agreed_ms;
+    lsn_t unchanged_since; /* if ends_with_marks */
+    msec_t last_frame_ms, shard_agreed_ms;
     struct archive_generation generation;
     char group_id[SETTINGS_GROUP_ID_SIZE], group_name[SETTINGS_GROUP_NAME_SIZE]; /* "": not in a group */
 };

@@ -93,20 +93,35 @@ static msec_t replaced_at(const struct catalog *c, const struct line *lines, con
     return 0;
 }
 
+/* A link that drops its packets or cannot keep up still counts as connected. The frames of a replica have its master's times. */
+static bool has_not_heard_since(const struct catalog_backup *b, msec_t time_ms)
+{
+    const struct settings *s = &b->settings;
+
+    return s->is_cut_off || (s->is_replica && b->manifest.count == 1 && s->last_frame_ms != 0 && s->last_frame_ms <= time_ms);
+}
+
+/* For a node that was replaced at that position: whether it has acknowledged no write since. */
+static bool is_idle_after(const struct catalog_backup *b, size_t node, lsn_t position)
+{
+    return catalog_changed_until(b, node) <= position || (node == 0 && b->settings.is_uncommitted);
+}
+
 /*
  * A master whose log ends within that of an earlier backup has been rolled back. It has the current data nevertheless, and so do its
- * connected replicas. A replaced master is different: its log ends where that of its successor has begun.
+ * replicas once they have heard from it. A replaced master is different: its writes end where the log of its successor has begun.
  */
 static bool is_behind(const struct catalog *c, const struct catalog_backup *b, size_t node, const struct catalog_backup *earlier, size_t k)
 {
     const lsn_t position = b->manifest.nodes[node].position;
     lsn_t end;
 
-    if (earlier->manifest.nodes[k].position <= position || !catalog_descends(c, earlier->histories[k], b->histories[node], &end))
+    if (!catalog_descends(c, earlier->histories[k], b->histories[node], &end))
         return false;
-    if (b->settings.is_cut_off)
-        return position <= end;
-    return position == end && !has_shard_agreed_after(c, b, node, earlier->manifest.time_ms);
+    if (position <= end && catalog_changed_until(earlier, k) > position && has_not_heard_since(b, earlier->manifest.time_ms))
+        return true;
+    return position >= end && is_idle_after(b, node, end) && earlier->manifest.nodes[k].position > end &&
+           !has_shard_agreed_after(c, b, node, earlier->manifest.time_ms);
 }
 
 /* is_replaced: writes of this node that its successor lacks do not make it the newer one. */
@@ -145,9 +160,10 @@ static size_t rival_of(const struct catalog *c, const struct catalog_backup *b)
     for (size_t i = 0; i < c->owner_count && b->manifest.count == 1; i++) {
         const struct catalog_owner *o = &c->owners[i];
 
-        if (o->origin != CATALOG_SPLIT || o->from_history != b->histories[0] || b->manifest.nodes[0].position > o->from_idle_until)
+        if (o->origin != CATALOG_SPLIT || o->from_history != b->histories[0] || !is_idle_after(b, 0, o->from_idle_until))
             continue;
-        if (o->wrote && !o->has_rejoined && o->started_ms < time_ms && !generations_outlives(c, i, time_ms, o->seen_ms))
+        if (o->wrote && !o->has_rejoined && o->started_ms < time_ms && !generations_outlives(c, i, time_ms, o->seen_ms) &&
+            !has_shard_agreed_after(c, b, 0, o->seen_ms))
             return i;
     }
     return CATALOG_NONE;

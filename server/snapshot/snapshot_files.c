@@ -95,6 +95,7 @@ struct log_copy {
     struct segment_dir segments;
     FILE *to;             /* of the segment that is being copied */
     struct hash_run *sum; /* of its bytes */
+    msec_t last_frame_ms;
 };
 
 static enum err put(struct log_copy *c, struct slice bytes)
@@ -130,8 +131,10 @@ static enum err copy_frames(struct log_copy *c, lsn_t from, lsn_t end)
         e = wal_reader_next(r, &frame);
         if (e == ERR_NOT_FOUND)
             e = err_set(ERR_CORRUPT, "the log ends at position %" PRIu64 ", before the snapshot's, %" PRIu64, at, end);
-        if (e == OK)
-            e = put(c, frame.bytes);
+        if (e != OK)
+            break;
+        e = put(c, frame.bytes);
+        c->last_frame_ms = frame.head.time_ms;
         at = frame.end;
     }
     wal_reader_close(r);
@@ -218,8 +221,9 @@ static void generation_append(struct node *n, struct buf *text)
 }
 
 /* The mode belongs to the shard, and may be on although this node's directive is not. */
-static enum err write_settings(struct node *n, const char *dir)
+static enum err write_settings(struct node *n, const struct snapshot_files *f, const struct log_copy *log)
 {
+    const lsn_t last_change = wal_last_change(log->wal);
     const bool cut_off = is_cut_off(n);
     struct group_view view;
     struct buf text = {0};
@@ -230,6 +234,12 @@ static enum err write_settings(struct node *n, const char *dir)
                       (int)config_int(node_config(n), "sync-min-copies"));
     if (node_is_replica(n))
         buf_append_format(&text, "replica yes\ncut-off %s\n", cut_off ? "yes" : "no");
+    if (log->last_frame_ms != 0)
+        buf_append_format(&text, "last-frame %lld\n", (long long)log->last_frame_ms);
+    if (last_change < f->cut)
+        buf_append_format(&text, "unchanged-since %" PRIu64 "\n", last_change);
+    if (f->is_uncommitted)
+        buf_append_format(&text, "uncommitted yes\n");
     if (slot_record_shard_agreed(snapshots_slot_record(node_snapshots(n)), &agreed_ms))
         buf_append_format(&text, "shard-agreed %lld\n", (long long)agreed_ms);
     if (node_is_group(n)) {
@@ -238,7 +248,7 @@ static enum err write_settings(struct node *n, const char *dir)
     }
     if (!cut_off) /* the data of a replica that does not follow its master yet may be of an earlier generation than the node */
         generation_append(n, &text);
-    e = atomic_file_write(vfs_posix(), dir, "settings", buf_slice(&text));
+    e = atomic_file_write(vfs_posix(), log->dir, "settings", buf_slice(&text));
     buf_free(&text);
     return e;
 }
@@ -261,7 +271,7 @@ static enum err write_log(struct node *n, struct snapshot_files *f)
     if (e == OK)
         e = write_history(&c, &h, first);
     segment_dir_free(&c.segments);
-    return e == OK ? write_settings(n, c.dir) : e;
+    return e == OK ? write_settings(n, f, &c) : e;
 }
 
 /* ---- Listing ---- */

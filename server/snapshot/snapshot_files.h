@@ -30,6 +30,7 @@ struct snapshot_file {
 struct snapshot_files {
     char dir[VFS_PATH_MAX];
     lsn_t floor, cut;            /* cut 0: not yet */
+    bool is_uncommitted;         /* a failover may take back the end of its log */
     int hold;                    /* of the log; -1: none */
     char copied[SEGMENT_NAME_MAX]; /* the last segment, of which this snapshot has a part */
     uint64_t copied_sum;           /* XXH3 of that */

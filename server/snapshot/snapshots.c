@@ -152,6 +152,11 @@ static enum err await_commit(struct node *n, const struct snapshot *s)
                           "--allow-uncommitted copies it anyway)");
 }
 
+static bool is_committed(struct node *n, const struct snapshot *s)
+{
+    return commit_gate_await_copy(node_commit_gate(n), (struct commit_ticket){s->era, s->files.cut}, clock_steady_ms()) == OK;
+}
+
 /* Call this after the log has been copied. */
 static enum err confirm(struct node *n, const struct snapshot *s, bool allow_uncommitted)
 {
@@ -245,6 +250,7 @@ enum err snapshot_files(struct snapshots *all, struct call *c)
         return none(c);
     if (s->files.cut == 0)
         s->files.cut = wal_tail(node_wal(all->node));
+    s->files.is_uncommitted = allow_uncommitted && !is_committed(all->node, s);
     if (snapshot_files_list(all->node, &s->files) != OK || confirm(all->node, s, allow_uncommitted) != OK)
         return refuse(all, c, "files");
     (void)reply_map(c, 3);

@@ -17,10 +17,19 @@ static enum err warn_of_region(const struct catalog *c, const struct catalog_bac
     return generations_check_undisputed(c, b->owner);
 }
 
+/* Under load, a healthy replica is behind a backup of its master that was taken a moment earlier. */
+static bool is_barely_behind(const struct catalog_backup *b)
+{
+    enum { USUAL_LAG_MS_MAX = 2000 };
+
+    return b->settings.is_replica && !b->settings.is_cut_off && b->replaced_ms == 0 &&
+           b->manifest.time_ms - b->settings.last_frame_ms <= USUAL_LAG_MS_MAX;
+}
+
 /* Unless it is known to be of the same cluster, a promoted replica may only be an experiment. */
 static enum err report_stale(const struct catalog *c, const struct catalog_backup *b, bool is_deliberate)
 {
-    const bool is_certain = b->outdated || (b->manifest.cluster && b->replaced_ms != 0);
+    const bool is_certain = (b->outdated && !is_barely_behind(b)) || (b->manifest.cluster && b->replaced_ms != 0);
     char time[TIMESTAMP_TEXT_MAX];
     enum err e;
 

@@ -24,11 +24,11 @@ const char *owners_describe(const struct catalog *c, size_t owner, char out[OWNE
 void owners_print_choices(const struct catalog *c)
 {
     for (size_t i = 0; i < c->owner_count; i++) {
-        char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
+        char text[OWNERS_TEXT_MAX], first[PROGRESS_TEXT_MAX], last[PROGRESS_TEXT_MAX];
 
         if (c->owners[i].newest != NULL || c->owners[i].origin != CATALOG_ORIGINAL)
-            fprintf(stderr, "  --owner %s   %s, last seen %s UTC\n", c->owners[i].id, owners_describe(c, i, text),
-                    progress_time(c->owners[i].seen_ms, time));
+            fprintf(stderr, "  --owner %s   %s, first seen %s, last seen %s UTC\n", c->owners[i].id, owners_describe(c, i, text),
+                    progress_time(c->owners[i].started_ms, first), progress_time(c->owners[i].seen_ms, last));
     }
 }
 

@@ -57,7 +57,7 @@ static enum err replaced_check(const struct planning *p)
     const struct catalog_backup *b = p->backup;
     char time[TIMESTAMP_TEXT_MAX];
 
-    if (p->plan->until.wanted || stale_replaced_ms(p->c, b) == 0 || (b->replaced_ms == 0 && p->o->owner != NULL))
+    if (p->plan->until.wanted || stale_replaced_ms(p->c, b) == 0)
         return OK;
     return err_set(ERR_INVALID,
                    "the latest backup lacks the writes of the master that had taken over by %s UTC: add --until latest%s%s for those that "
