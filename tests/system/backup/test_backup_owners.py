@@ -8,7 +8,7 @@ from typing import Any
 
 from harness.cluster import Cluster, cli, take_all_slots
 from harness.cluster_tool import tool
-from harness.restoring import everywhere, restored_content
+from harness.restoring import everywhere, refusal_of_latest, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, need_tool
@@ -240,9 +240,12 @@ def removed_shard() -> None:
         first, removed = cluster.nodes[0], cluster.nodes[3]
         repository.backup(first)
         repository.backup(removed, "--one-node")
+        equal(repository.run("verify", "--restore").count("restored:"), 4, "the drill takes the backup of the whole cluster")
         tool("remove", first.address, removed.address, "--force")
         repository.backup(first)
         repository.run("prune", "--keep-last=1")
     equal(len(restored_content(repository)), 20)
     true("only older backups of a single shard" in repository.run("export", "latest", os.path.join(temporary_folder(), "dump.rdb")),
          "the shard's owner is named")
+    true("is only a shard" in refusal_of_latest(repository, f"--owner={removed.address}"), "its backup has to be named")
+    equal(repository.run("verify", "--restore").count("restored:"), 4, "the drill takes the shard and the cluster")

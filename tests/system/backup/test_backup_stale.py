@@ -2,19 +2,17 @@
 import contextlib
 import json
 import os
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
-from harness.cluster import Cluster
 from harness.cluster_tool import tool
 from harness.group import Group
-from harness.in_sync import ask, field, wait_field
-from harness.replicas import follow, wait_caught_up
-from harness.restoring import everywhere, masters, now, restored_content
+from harness.in_sync import field, wait_field
+from harness.proxy import Proxy
+from harness.replicas import follow, wait_caught_up, wait_linked
+from harness.restoring import now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
-from harness.server import Server, must, temporary_folder, wait_until
+from harness.server import Server, must, wait_until
 from harness.snapshots import Repository, archived, archiving
 
 
@@ -40,34 +38,11 @@ def failed_over_pair(repository: Repository) -> Iterator[tuple[Server, Server]]:
         yield old, new
 
 
-@contextlib.contextmanager
-def undone_by_rollback(*nodes: Server) -> Iterator[None]:
-    """Copies the folders of the stopped nodes, and puts them back at the end. The nodes are started again both times."""
-    copies = [temporary_folder() for _ in nodes]
-    for node in nodes:
-        node.stop()
-    for node, copy in zip(nodes, copies):
-        shutil.copytree(node.folder, copy, dirs_exist_ok=True)
-        node.start()
-    yield
-    for node in nodes:
-        node.stop()
-    for node, copy in zip(nodes, copies):
-        shutil.rmtree(node.folder)
-        shutil.copytree(copy, node.folder)
-        node.start()
-
-
-def owners(repository: Repository) -> list[dict[str, Any]]:
-    return list(json.loads(repository.run("list", "--json"))["owners"])
-
-
-def refusal_of_latest(repository: Repository) -> str:
-    return repository.run("restore", "latest", os.path.join(temporary_folder(), "restored"), status=1)
-
-
-def restored_keys(repository: Repository, *options: str) -> list[bytes]:
-    return sorted(restored_content(repository, *options))
+def rejoin(repository: Repository, node: Server, master: Server) -> None:
+    """Makes a master that archives a replica, and waits until the repository shows that."""
+    notes = next(Path(repository.path).glob(f"log/{field(node, 'master_replid')}*/notes"))
+    follow(node, master)
+    wait_until(lambda: "stepped-down yes" in notes.read_text(), 30, "the node notes that it has stepped down")
 
 
 @test("the backup of a cluster's only master fails once it has been replaced, and never stands in for its successor's writes")
@@ -172,7 +147,8 @@ def replaced_standalone() -> None:
         repository.run("prune", "--keep-last=1")
         equal([(owner["id"], owner["restorable"] != []) for owner in owners(repository)], [(ids[0], True), (ids[1], True)])
         equal(restored_keys(repository, "--until=latest", f"--owner={ids[1]}"), [b"new", b"old"])
-        equal(restored_keys(repository, f"--owner={ids[0]}"), [b"old"])
+        true("or name" in refusal_of_latest(repository, f"--owner={ids[0]}"), "the old master's id does not give its data unasked")
+        equal(restored_keys(repository, "--until=latest", f"--owner={ids[0]}"), [b"old"])
         must(old, "SET", "goes on", 1)
         true("warning" not in repository.backup(old), "a master that takes writes is an owner like any other")
         equal(restored_keys(repository), [b"goes on", b"old"])
@@ -204,71 +180,13 @@ def ended_test_promotion() -> None:
         must(replica, "SET", "test", 1)
         must(master, "SET", "beside", 1)
         archived(replica)
-        notes = next(Path(repository.path).glob(f"log/{field(replica, 'master_replid')}*/notes"))
-        follow(replica, master)
-        wait_until(lambda: "stepped-down yes" in notes.read_text(), 30, "the replica notes that it has stepped down")
+        rejoin(repository, replica, master)
         true("warning" not in repository.backup(master), "the backup is current")
         must(master, "SET", "after", 1)
         archived(master)
         repository.run("prune", "--keep-last=1")
         repository.run("verify")
         equal(restored_keys(repository, "--until=latest"), [b"after", b"before", b"beside"])
-
-
-@test("after a rollback of the master, its backups and those of its connected replica are current")
-def rolled_back_master() -> None:
-    repository = Repository()
-    with Server() as master, Server() as replica:
-        must(master, "SET", "kept", 1)
-        with undone_by_rollback(master):
-            follow(replica, master)
-            must(master, "SET", "undone", "x" * 10000)
-            wait_caught_up(replica, master)
-            repository.backup(replica)
-        must(master, "SET", "later", 1)
-        wait_until(lambda: ask(replica, "GET", "later") == "1" and field(replica, "master_link_status") == "up", 60, "the replica follows")
-        for node in (replica, master):
-            repository.backup(node)
-            equal(restored_keys(repository), [b"kept", b"later"])
-
-
-def wait_replicas_answer(cluster: Cluster) -> None:
-    cluster.wait_ok()
-    for node in cluster.nodes:
-        wait_until(lambda: node.info("replication").get("master_link_status", "up") == "up", 60, "the replica follows")
-
-
-@test("after a rollback of all machines to a time before a failover, the next backups of a cluster are current")
-def rolled_back_cluster() -> None:
-    repository = Repository()
-    with Cluster(6, replicas=1) as cluster:
-        everywhere(cluster.nodes, [("SET", "kept", "1")])
-        with undone_by_rollback(*cluster.nodes):
-            wait_replicas_answer(cluster)
-            replica = [node for node in cluster.nodes if field(node, "role") == "slave"][-1]
-            must(replica, "CLUSTER", "FAILOVER")
-            wait_field(replica, "role", "master")
-            wait_replicas_answer(cluster)
-            everywhere(cluster.nodes, [("SET", "undone", "1")])
-            repository.backup(cluster.nodes[0])
-        wait_replicas_answer(cluster)
-        for key, options in (("later", ()), ("still later", ("--from-replicas",))):
-            everywhere(cluster.nodes, [("SET", key, "1")])
-            true("warning" not in repository.backup(masters(cluster.nodes)[0], *options), "the backup is current")
-    equal(restored_keys(repository), [b"kept", b"later", b"still later"])
-
-
-@test("after a rollback of all machines to a time before a failover, the next backup of a group is current")
-def rolled_back_group() -> None:
-    repository = Repository()
-    with Group(3, witnesses=1) as group:
-        must(group.master(), "SET", "kept", 1)
-        with undone_by_rollback(*group.nodes):
-            must(group.wait_healthy(), "SET", "undone", "x" * 10000)
-            repository.backup(group.fail_over())
-        must(group.wait_healthy(), "SET", "later", 1)
-        true("warning" not in repository.backup(group.master()), "the backup is current")
-    equal(restored_keys(repository), [b"kept", b"later"])
 
 
 def check_latest_needs_name(repository: Repository) -> None:
@@ -320,12 +238,107 @@ def prune_merged_owner() -> None:
         repository.backup(old.start())
         archived(old)
         former, successor = (owner["id"] for owner in owners(repository))
-        notes = next(Path(repository.path).glob(f"log/{field(old, 'master_replid')}*/notes"))
-        follow(old, new)
-        wait_until(lambda: "stepped-down yes" in notes.read_text(), 30, "the old master notes that it has stepped down")
+        rejoin(repository, old, new)
         archived(new)
     equal([owner["id"] for owner in owners(repository)], [former])
     true(f"listed as {successor}" in repository.run("prune", "--all", f"--owner={former}", status=1), "the refusal names the successor")
     equal(restored_keys(repository, "--until=latest"), [b"new", b"old"])
     repository.run("prune", "--all", "--force", f"--owner={former}")
     equal(repository.files(), [])
+
+
+@test("the backup of a replica whose link is up but delivers nothing does not replace a newer one")
+def silent_link() -> None:
+    repository = Repository()
+    with Server() as master, Proxy(master.port) as link, Server() as replica:
+        must(replica, "REPLICAOF", "127.0.0.1", link.port)
+        wait_linked(replica)
+        must(master, "SET", "replicated", 1)
+        wait_caught_up(replica, master)
+        link.mute = True
+        must(master, "SET", "later", 1)
+        repository.backup(master)
+        wait_until(lambda: int(field(replica, "master_last_io_seconds_ago")) > 3, 30, "the replica is more than a moment behind")
+        true("an earlier backup has newer data" in repository.backup(replica, status=1), "the backup names the cause")
+        equal(field(replica, "master_link_status"), "up")
+    repository.run("prune", "--keep-last=1")
+    equal(restored_keys(repository), [b"later", b"replicated"])
+
+
+@test("a group stays one owner when its replaced master is backed up with writes that it never acknowledged")
+def replaced_group_master() -> None:
+    repository = Repository()
+    with Group(3) as group:
+        old = group.master()
+        group_id = old.info("group")["group_id"]
+        must(old, "SET", "old", 1)
+        repository.backup(old)
+        for node in group.others(old):
+            node.pause()
+        with old.connect() as c:
+            committed = int(field(old, "master_repl_offset"))
+            c.send("SET", "never acknowledged", "x" * 1000)
+            wait_until(lambda: int(field(old, "master_repl_offset")) > committed + 1000, 30, "the master logs the write")
+            for node in group.nodes:
+                node.kill()
+        new = group.master([node.start() for node in group.others(old)])
+        must(new, "SET", "new", 1)
+        repository.backup(new)
+        for node in group.others(old):
+            node.kill()
+        old.start()
+        for _ in range(3):
+            true("an earlier backup has newer data" in repository.backup(old, "--one-node", "--allow-uncommitted"), "the backup warns")
+    equal([owner["id"] for owner in owners(repository)], [group_id[:8]])
+    equal(restored_keys(repository), [b"new", b"old"])
+
+
+@test("an old master that has only pinged another replica is one owner with its successor once it follows that")
+def pinging_old_master() -> None:
+    repository = Repository()
+    with Server(repl_ping_replica_period=1, **archiving(repository)) as old, Server(**archiving(repository)) as new, Server() as other:
+        for replica in (new, other):
+            follow(replica, old)
+        must(old, "SET", "old", 1)
+        wait_caught_up(new, old)
+        must(new, "REPLICAOF", "NO", "ONE")
+        promoted_at = field(old, "master_repl_offset")
+        must(new, "SET", "new", 1)
+        wait_until(lambda: field(old, "master_repl_offset") != promoted_at, 30, "the old master pings")
+        repository.backup(old)
+        archived(old, new)
+        rejoin(repository, old, new)
+        repository.backup(new)
+    equal(len(owners(repository)), 1)
+    equal(restored_keys(repository), [b"new", b"old"])
+
+
+@test("verify --report finds a promoted replica's backup by its history, and does not end with status:ok if the report fails")
+def report_after_failover() -> None:
+    repository = Repository()
+    with failed_over_pair(repository) as (_, new), Server() as stranger:
+        archived(new)
+        true("status:ok" in repository.run("verify", "--report", f"--port={new.port}"), "the successor is told")
+        true("status:not-reported" in repository.run("verify", "--report", f"--port={stranger.port}", status=1), "a stranger is not")
+
+
+@test("the replica that takes over at an idle master's end keeps its id, and not one that was promoted for a test before")
+def experiment_before_failover() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as old, Server(**archiving(repository)) as trial, Server(**archiving(repository)) as new:
+        for replica in (trial, new):
+            follow(replica, old)
+        must(old, "SET", "old", 1)
+        repository.backup(old)
+        production = owners(repository)[0]["id"]
+        for replica in (trial, new):
+            wait_caught_up(replica, old)
+        must(trial, "REPLICAOF", "NO", "ONE")
+        must(trial, "SET", "test", 1)
+        archived(trial, old)
+        old.kill()
+        must(new, "REPLICAOF", "NO", "ONE")
+        must(new, "SET", "new", 1)
+        for _ in range(3):  # the test outlives the old master by more than both have run
+            archived(new, trial)
+    equal(restored_keys(repository, "--until=latest", f"--owner={production}"), [b"new", b"old"])

@@ -1,8 +1,11 @@
 """restoring.py - the content of a cluster, and the content that a restore of its backup gives."""
+import json
+import os
 import time
+from typing import Any
 
 from harness import dump
-from harness.server import Server
+from harness.server import Server, temporary_folder
 from harness.snapshots import Repository, utc
 
 KEYS = [f"key:{i}" for i in range(600)]
@@ -39,3 +42,15 @@ def now() -> str:
     moment = utc(time.time())
     time.sleep(APART_S)
     return moment
+
+
+def owners(repository: Repository) -> list[dict[str, Any]]:
+    return list(json.loads(repository.run("list", "--json"))["owners"])
+
+
+def refusal_of_latest(repository: Repository, *options: str) -> str:
+    return repository.run("restore", *options, "latest", os.path.join(temporary_folder(), "restored"), status=1)
+
+
+def restored_keys(repository: Repository, *options: str) -> list[bytes]:
+    return sorted(restored_content(repository, *options))

@@ -384,18 +384,39 @@ static enum err record_backups(struct prune *p)
     return pruned_save_if_room(&p->record);
 }
 
-/* The operator may have chosen the id while the old master and its successor were listed as two owners. */
+/* Whether a history is an ancestor or a successor of one in its owner's newest backup. */
+static bool is_on_main_line(const struct catalog *c, size_t history)
+{
+    const struct catalog_backup *newest = c->owners[c->histories[history].owner].newest;
+    lsn_t end;
+
+    for (size_t node = 0; newest != NULL && node < newest->manifest.count; node++)
+        if (catalog_descends(c, newest->histories[node], history, &end) || catalog_descends(c, history, newest->histories[node], &end))
+            return true;
+    return newest == NULL;
+}
+
+/* A history that may have been an owner of its own when the operator chose the name; CATALOG_NONE: there is none. */
+static size_t merged_history(const struct catalog *c, size_t owner)
+{
+    for (size_t i = 0; i < c->history_count && strcmp(c->owners[owner].id, owner_name) != 0; i++)
+        if (c->histories[i].owner == owner && strncmp(c->histories[i].replid, owner_name, strlen(owner_name)) == 0 &&
+            !is_on_main_line(c, i))
+            return i;
+    return c->owners[owner].overlapping;
+}
+
 static enum err merged_owner_check(const struct catalog *c, size_t owner)
 {
-    const size_t successor = c->owners[owner].overlapping;
+    const size_t merged = merged_history(c, owner);
     char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
 
-    if (successor == CATALOG_NONE || force)
+    if (merged == CATALOG_NONE || force)
         return OK;
     return err_set(ERR_INVALID, "owner %s (%s) now includes the master that took over at %s UTC, which may have been listed as %.*s. "
                                 "Nothing was deleted: add --force to delete the backups and the log of both", c->owners[owner].id,
-                   owners_describe(c, owner, text), progress_time(c->histories[successor].started_ms, time), CATALOG_OWNER_ID_BYTES,
-                   c->histories[successor].replid);
+                   owners_describe(c, owner, text), progress_time(c->histories[merged].started_ms, time), CATALOG_OWNER_ID_BYTES,
+                   c->histories[merged].replid);
 }
 
 static enum err prune_all(struct prune *p)
