@@ -111,7 +111,12 @@ void cluster_obey_contact(struct cluster_service *s)
     record = snapshots_slot_record(node_snapshots(s->node));
     slot_record_contact(record, cluster_is_unheard(s->core), config_int(node_config(s->node), "cluster-node-timeout"));
     slot_record_standby(record, region_status(s->core).standby_nodes, report_standby_silence_ms(s->core));
-    slot_record_shard(record, report_shard_silence_ms(s->core));
+}
+
+void cluster_obey_shard(struct cluster_service *s)
+{
+    if (node_snapshots(s->node) != NULL)
+        slot_record_shard(snapshots_slot_record(node_snapshots(s->node)), report_shard_silence_ms(s->core));
 }
 
 /* A restore needs to know which slots this node had at any moment. */

@@ -263,6 +263,8 @@ void cluster_service_step(struct cluster_service *s, const struct cluster_event 
     } else {
         cluster_health_note_successor(s);
     }
+    if (event->type == CLUSTER_EVENT_TICK || node_is_group(s->node)) /* a group has no delay after its start */
+        cluster_obey_shard(s);
     if (s->saves_next && s->unsaved.size > 0)
         cluster_obey_save(s, buf_slice(&s->unsaved));
     if (reply != NULL) {

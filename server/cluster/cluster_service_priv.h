@@ -68,6 +68,7 @@ struct cluster_service {
 void cluster_obey(struct cluster_service *s, const struct cluster_actions *todo);
 void cluster_obey_save(struct cluster_service *s, struct slice text); /* nodes.conf, durably */
 void cluster_obey_contact(struct cluster_service *s);                 /* tells the archiver whether the others hear this node */
+void cluster_obey_shard(struct cluster_service *s);                   /* tells backups whether the shard agrees on its master */
 void cluster_obey_publish(struct cluster_service *s);                 /* the routing map */
 
 /* These two need no lock. The first notifies the subscribers and tracking clients of slots that are served elsewhere now. */

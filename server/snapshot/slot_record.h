@@ -56,7 +56,7 @@ void slot_record_contact(struct slot_record *r, bool unheard, msec_t stall_ms);
  */
 bool slot_record_in_doubt(struct slot_record *r, msec_t *sure_ms);
 
-/* Reports report_shard_silence_ms at each tick. */
+/* Reports report_shard_silence_ms, at least at each tick. */
 void slot_record_shard(struct slot_record *r, msec_t silence_ms);
 
 /*
