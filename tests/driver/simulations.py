@@ -53,7 +53,7 @@ SWITCHOVER_PLANTS = "no_catch_up promise_forgotten".split()
 # If a change of the simulator makes that untrue, the search merely takes longer.
 FIRST_SEEDS = {("--sync", "ack_any_term"): 572, ("--sync", "no_lease"): 389, ("--sync", "store_old_term"): 868,
                ("--sync", "witness_forgets"): 402, ("--sync", "off_at_once"): 85, ("--sync --moving", "done_early"): 59,
-               ("--last-copy", 2): 161, ("--moving", 4096): 1087, ("--regions", "old_generation_counts"): 4,
+               ("--last-copy", 2): 161, ("--moving", 4096): 1553, ("--regions", "old_generation_counts"): 4,
                ("--regions", "standby_stands"): 5, ("--regions", "surplus_kept"): 3, ("--regions", "oldest_copy"): 4,
                ("--regions", "no_wait"): 3, ("--regions", "no_refetch"): 11, ("--regions --group", "no_catch_up"): 3,
                ("--regions --group", "promise_forgotten"): 25}
