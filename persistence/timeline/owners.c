@@ -21,6 +21,8 @@
 
 #include <stdlib.h>
 
+enum { SWITCH_MS_MAX = 2000 }; /* for which both are masters in a planned switch by two REPLICAOF commands */
+
 struct grouping {
     struct catalog *c;
     size_t *group; /* by history: another one of its group, or itself */
@@ -311,7 +313,8 @@ static void join_successors(struct grouping *g, const size_t *order, size_t coun
             g->beside[order[i]] = before;
         } else {
             join(g, order[i], before);
-            g->overlaps[order[i]] = !is_certain && overlap(&g->c->histories[before], young);
+            g->overlaps[order[i]] = !is_certain && overlap(&g->c->histories[before], young) &&
+                                    g->c->histories[before].seen_ms - young->started_ms > SWITCH_MS_MAX;
         }
     }
 }

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -235,7 +236,9 @@ def prune_merged_owner() -> None:
     repository = Repository()
     with failed_over_pair(repository) as (old, new):
         archived(new)
+        promoted = time.monotonic()
         repository.backup(old.start())
+        wait_until(lambda: time.monotonic() > promoted + 2.5, 30, "both are masters for longer than in a planned switch")
         archived(old)
         former, successor = (owner["id"] for owner in owners(repository))
         rejoin(repository, old, new)
