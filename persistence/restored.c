@@ -21,6 +21,7 @@ enum { TIME_DIGITS = 12, TIME_AT = RANDOM_DIGITS - TIME_DIGITS };
 #define LOSS UINT64_C(0x5555555555555555)
 #define LOSS_ACCEPTED UINT64_C(0xAAAAAAAAAAAAAAAA)
 #define UNSURE UINT64_C(0x3333333333333333)
+#define MOVED UINT64_C(0xCCCCCCCCCCCCCCCC)
 
 static void mark(char replid[HISTORY_ID_BYTES + 1], uint64_t mask)
 {
@@ -58,6 +59,16 @@ void restored_mark_reset(char replid[HISTORY_ID_BYTES + 1])
 bool restored_is_marked_reset(const char replid[HISTORY_ID_BYTES + 1])
 {
     return is_marked(replid, RESET);
+}
+
+void restored_mark_moved(char replid[HISTORY_ID_BYTES + 1])
+{
+    mark(replid, MOVED);
+}
+
+bool restored_is_marked_moved(const char replid[HISTORY_ID_BYTES + 1])
+{
+    return is_marked(replid, MOVED);
 }
 
 void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1])

@@ -11,6 +11,8 @@
  *
  * A fifth mark says that a history may lack the last writes that its predecessor acknowledged, as after the promotion of an asynchronous
  * replica that was cut off. A restore then does not take its log for the predecessor's last moments (timeline/takeover.h).
+ *
+ * A sixth mark says that the data folder has been moved or copied. Only the repository can show which (timeline/copies.h).
  */
 #ifndef CAIRN_PERSISTENCE_RESTORED_H
 #define CAIRN_PERSISTENCE_RESTORED_H
@@ -25,6 +27,9 @@ bool restored_is_marked(const char replid[HISTORY_ID_BYTES + 1]);
 
 void restored_mark_reset(char replid[HISTORY_ID_BYTES + 1]);
 bool restored_is_marked_reset(const char replid[HISTORY_ID_BYTES + 1]);
+
+void restored_mark_moved(char replid[HISTORY_ID_BYTES + 1]);
+bool restored_is_marked_moved(const char replid[HISTORY_ID_BYTES + 1]);
 
 void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1]);
 void restored_mark_loss_accepted(char replid[HISTORY_ID_BYTES + 1]);

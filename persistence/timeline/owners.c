@@ -10,11 +10,13 @@
  *     backup, as after SYNCSET RESET on an outdated copy.
  * (5) Two regions are one owner, even if both were active for a while. generations.h decides which of them counts. Only a discarded
  *     promotion is kept apart (discarded.h).
+ * (6) So is a copy of a whole cluster that runs beside the original (copies.h).
  */
 #include "persistence/timeline/owners.h"
 
 #include "base/alloc.h"
 #include "persistence/restored.h"
+#include "persistence/timeline/copies.h"
 #include "persistence/timeline/discarded.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
@@ -38,11 +40,16 @@ static size_t group_of(struct grouping *g, size_t history)
     return history;
 }
 
+static bool may_join(const struct catalog_history *a, const struct catalog_history *b)
+{
+    return a->discarded == b->discarded && (a->original == CATALOG_NONE) == (b->original == CATALOG_NONE);
+}
+
 static void join(struct grouping *g, size_t a, size_t b)
 {
     size_t first = group_of(g, a);
 
-    if (g->c->histories[a].discarded == g->c->histories[b].discarded)
+    if (may_join(&g->c->histories[a], &g->c->histories[b]))
         g->group[first] = group_of(g, b);
 }
 
@@ -224,7 +231,7 @@ static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
     for (size_t i = 0; i < at; i++) {
         lsn_t common;
 
-        if (catalog_root_since_reset(c, order[i]) != root || c->histories[order[i]].discarded != c->histories[own].discarded)
+        if (catalog_root_since_reset(c, order[i]) != root || !may_join(&c->histories[order[i]], &c->histories[own]))
             continue;
         common = branch_of(c, order[i], own);
         if (nearest == CATALOG_NONE || common > most || (common == most && catalog_descends(c, own, order[i], &end))) {
@@ -302,7 +309,9 @@ static void join_successors(struct grouping *g, const size_t *order, size_t coun
         size_t before = predecessor_of(g, order, i);
         bool is_certain;
 
-        if (before == CATALOG_NONE) {
+        if (before == CATALOG_NONE && young->original != CATALOG_NONE) {
+            g->beside[order[i]] = young->original;
+        } else if (before == CATALOG_NONE) {
             join_by_group_id(g, order, i);
             split_by_node_id(g, order, i);
         }
@@ -454,6 +463,7 @@ enum err owners_assign(struct catalog *c)
             order[count++] = i;
     starts_refine(&g);
     qsort_r(order, count, sizeof *order, by_start, c);
+    copies_find(c, order, count);
     do /* a second promotion with the same number joins its real owner only when the first is out of the way */
         group_all(&g, order, count);
     while (discarded_find(c));

@@ -162,6 +162,8 @@ static size_t rival_of(const struct catalog *c, const struct catalog_backup *b)
 
         if (o->origin != CATALOG_SPLIT || o->from_history != b->histories[0] || !is_idle_after(b, 0, o->from_idle_until))
             continue;
+        if (c->histories[o->first_history].original != CATALOG_NONE)
+            continue;
         if (o->wrote && !o->has_rejoined && o->started_ms < time_ms && !generations_outlives(c, i, time_ms, o->seen_ms) &&
             !has_shard_agreed_after(c, b, 0, o->seen_ms))
             return i;

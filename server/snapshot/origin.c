@@ -85,7 +85,7 @@ static enum err ancestors_end(struct node *n, const char *home)
     return ancestors_end_at(n, common);
 }
 
-/* mark: a function of persistence/restored.h, or NULL. */
+/* mark: a function of persistence/restored.h. */
 static enum err history_fork_marked(struct node *n, void (*mark)(char *replid))
 {
     char replid[HISTORY_ID_BYTES + 1] = "";
@@ -95,8 +95,7 @@ static enum err history_fork_marked(struct node *n, void (*mark)(char *replid))
     check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
     rng_seed(&rng, seed);
     rng_hex(&rng, replid, HISTORY_ID_BYTES);
-    if (mark != NULL)
-        mark(replid);
+    mark(replid);
     return wal_history_adopt(node_wal(n), replid);
 }
 
@@ -153,7 +152,7 @@ enum err origin_check(struct node *n)
     TRY(home_now(dir, home));
     if (strcmp(home, state.home) == 0)
         return OK;
-    TRY(history_begin(n, NULL));
+    TRY(history_begin(n, restored_mark_moved));
     TRY(ancestors_end(n, state.home));
     return home_save(n, home);
 }

@@ -1,0 +1,110 @@
+"""A cluster that is started from copies of all machines, and shares the repository of its original."""
+import contextlib
+import shutil
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from harness.cluster import Cluster
+from harness.in_sync import wait_field
+from harness.one_shard import make_shard
+from harness.replicas import wait_caught_up
+from harness.restoring import everywhere, now, owners, refusal_of_latest, restored_keys
+from harness.runner import equal, test, true
+from harness.server import Server, must, temporary_folder, wait_until
+from harness.snapshots import Repository, archived, archiving
+
+OVERLAP_S = 3  # persistence/timeline/copies.c
+
+
+def copy_data(node: Server, folder: str) -> str:
+    """Leaves out the configuration, which names the old folder."""
+    return shutil.copytree(node.folder, folder, ignore=shutil.ignore_patterns("node.conf"), dirs_exist_ok=True)
+
+
+@contextlib.contextmanager
+def copy_of(cluster: Cluster, repository: Repository) -> Iterator[Cluster]:
+    """Copies the folders of a cluster, which is stopped for that. The copies have other ports, and know only each other's."""
+    copy = Cluster(len(cluster.nodes), create=False, **archiving(repository))
+    for node in cluster.nodes:
+        node.stop()
+    for node, twin in zip(cluster.nodes, copy.nodes):
+        copy_data(node, twin.folder)
+        text = Path(twin.folder, "nodes.conf").read_text()
+        for old, new in zip(cluster.nodes, copy.nodes):
+            text = text.replace(f":{old.port}@{old.port + 10000},", f":{new.port}@{new.port + 10000},")
+        Path(twin.folder, "nodes.conf").write_text(text)
+        node.start()
+    with copy:
+        cluster.wait_ok()
+        copy.wait_ok()
+        yield copy
+
+
+def archive_for_a_while(*nodes: Server) -> None:
+    until = time.monotonic() + OVERLAP_S
+    wait_until(lambda: time.monotonic() > until, 30, "the nodes have run for longer than a failover takes")
+    archived(*nodes)
+
+
+@test("a copy of a whole cluster is an owner of its own, and neither replaces nor prunes the original's backups")
+def staging() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        everywhere(cluster.nodes, [("SET", "common", "1")])
+        repository.backup(cluster.nodes[0])
+        archived(*cluster.nodes)
+        with copy_of(cluster, repository) as copy:
+            everywhere(cluster.nodes, [("SET", "production", "1")])
+            everywhere(copy.nodes, [("SET", "staging", "1")])
+            archive_for_a_while(*cluster.nodes, *copy.nodes)
+            true("--owner" in refusal_of_latest(repository, "--until=latest"), "either may be the real one")
+            repository.backup(copy.nodes[0])
+            repository.run("prune", "--keep-last=1")
+            archived(*cluster.nodes, *copy.nodes)
+            production, other = (owner["id"] for owner in owners(repository))
+            equal(restored_keys(repository, "--until=latest", f"--owner={production}"), [b"common", b"production"])
+            equal(restored_keys(repository, "--until=latest", f"--owner={other}"), [b"common", b"staging"])
+            true("warning" not in repository.backup(cluster.nodes[0]), "the original's backup is current")
+    equal(restored_keys(repository, f"--owner={production}"), [b"common", b"production"])
+
+
+@test("a copy that has stopped stays apart when its original fails over afterwards")
+def failover_after_copy() -> None:
+    repository = Repository()
+    with Cluster(2, create=False, **archiving(repository)) as cluster:
+        master, replica = cluster.nodes
+        make_shard(cluster, lambda node: None)
+        cluster.wait_ok()
+        repository.backup(master)
+        archived(master)
+        with copy_of(cluster, repository) as copy:
+            must(master, "SET", "production", 1)
+            must(copy.nodes[0], "SET", "staging", 1)
+            both_ran = now()
+            archive_for_a_while(master, copy.nodes[0])
+        wait_caught_up(replica, master)
+        must(replica, "CLUSTER", "FAILOVER")
+        wait_field(replica, "role", "master")
+        archived(replica)
+    production, _ = (owner["id"] for owner in owners(repository))
+    for moment in (both_ran, "latest"):
+        equal(restored_keys(repository, f"--until={moment}", f"--owner={production}"), [b"production"])
+
+
+@test("a cluster whose folders have all been moved stays one owner")
+def moved() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        everywhere(cluster.nodes, [("SET", "before", "1")])
+        repository.backup(cluster.nodes[0])
+        archived(*cluster.nodes)
+        for node in cluster.nodes:
+            node.stop()
+            node.folder = copy_data(node, temporary_folder())
+            node.start()
+        cluster.wait_ok()
+        everywhere(cluster.nodes, [("SET", "after", "1")])
+        archive_for_a_while(*cluster.nodes)
+    equal(len(owners(repository)), 1)
+    equal(restored_keys(repository, "--until=latest"), [b"after", b"before"])
