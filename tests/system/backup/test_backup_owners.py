@@ -8,7 +8,7 @@ from typing import Any
 
 from harness.cluster import Cluster, cli, take_all_slots
 from harness.cluster_tool import tool
-from harness.restoring import everywhere, refusal_of_latest, restored_content
+from harness.restoring import everywhere, now, refusal_of_latest, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, need_tool
@@ -249,3 +249,16 @@ def removed_shard() -> None:
          "the shard's owner is named")
     true("is only a shard" in refusal_of_latest(repository, f"--owner={removed.address}"), "its backup has to be named")
     equal(repository.run("verify", "--restore").count("restored:"), 4, "the drill takes the shard and the cluster")
+
+
+@test("a moment before the cluster's oldest backup is not restored from that of one shard, unless it is named")
+def shard_before_cluster() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        repository.backup(cluster.nodes[0], "--one-node")
+        moment = now()
+        repository.backup(cluster.nodes[0])
+        archived(*cluster.nodes)
+    shard, dump = repository.names()[0], os.path.join(temporary_folder(), "dump.rdb")
+    true(f"name {shard}" in repository.run("export", f"--until={moment}", "latest", dump, status=1), "the refusal names the backup")
+    repository.run("export", f"--until={moment}", shard, dump)

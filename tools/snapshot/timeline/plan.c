@@ -84,6 +84,9 @@ static enum err latest_check(const struct planning *p)
         if (p->backup->partial && b->owner == p->owner && b->partial &&
             catalog_root(c, b->histories[0]) != catalog_root(c, p->backup->histories[0]))
             return err_set(ERR_INVALID, "this cluster has only backups of single shards: name the backup to use");
+        if (p->backup->partial && b->owner == p->owner && !b->partial)
+            return err_set(ERR_INVALID, "there is no backup of the whole cluster from before that moment: name %s to restore only its "
+                                        "shard", p->backup->name);
     }
     if (owner_choice_is_leftover(c, p->owner))
         return err_set(ERR_INVALID, "owner %s is only a shard that its cluster may have removed: name %s to restore it, or leave out "
