@@ -426,7 +426,7 @@ static enum err prune_all(struct prune *p)
 
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &p->only));
-    if (delete_all)
+    if (owner_name != NULL && delete_all)
         TRY(merged_owner_check(c, p->only));
     p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
     p->chosen = xcalloc(c->backup_count + 1, sizeof *p->chosen);
