@@ -90,6 +90,7 @@ static struct risk judge(const struct census *census, const struct risk_shard *s
         return risk;
     if (shard->elects_by_witnesses || left.of[MEMBERS] < shard->members.count)
         require(&risk, RISK_FEW_WITNESSES, left.of[WITNESSES], shard->witnesses.count / 2 + 1);
+    risk.may_recover = risk.cause == RISK_FEW_WITNESSES && left.of[MEMBERS] == shard->members.count;
     return risk;
 }
 

@@ -33,6 +33,8 @@ struct risk {
     enum topology_level level;
     size_t lost;           /* a node of the domain whose loss stops the shard; TOPOLOGY_NONE if the shard is stopped already */
     unsigned left, needed; /* of what the cause names */
+    /* All members are left. In a cluster they replace lost witnesses, but only if those witnesses' own shards can mark them as failed. */
+    bool may_recover;
 };
 
 /*

@@ -160,6 +160,7 @@ RUNS = [
     Run("a record that is lost with a shard's only member does not count as a copy", "--sync --seed 500000472"),
     Run("a power cut just after a start does not bring back the keys of a slot that has moved", "--regions --seed 233"),
     Run("a master that is its shard's only member is predicted to outlast its witnesses", "--sync --zones --seed 680685230"),
+    Run("a shard that keeps all members may replace its witnesses although it was predicted to stop", "--sync --zones --seed 395648070"),
     Run("a promotion that leaves more shards than standby nodes still serves", "--regions --seed 207"),
     Run("simulated slot migrations survive every fault at every step", "--moving --seeds 1001..1500 --all-cells"),
     Run("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),

@@ -136,7 +136,7 @@ static void maintenance(struct scene *scene)
     wait_for(scene, "the spreading of the masters after the pause", is_safe);
 }
 
-static bool predicts_stop(const struct scene *scene, unsigned shard, enum topology_level level, unsigned victim)
+static struct risk predict(const struct scene *scene, unsigned shard, enum topology_level level, unsigned victim)
 {
     const struct cluster *core = core_of(scene, (unsigned)scene_master_of(scene, shard));
     struct topology t = survey_topology(core);
@@ -146,7 +146,7 @@ static bool predicts_stop(const struct scene *scene, unsigned shard, enum topolo
     check(survey_shard(core, &own));
     risk = risk_of_loss(&t, &own, level, node_find(core, world_node(scene->world, victim)->id)->index);
     free(t.nodes);
-    return risk.cause != RISK_NONE;
+    return risk;
 }
 
 /* Every master predicts what a loss would do to its shard, and then the loss happens. */
@@ -154,7 +154,7 @@ static void prediction(struct scene *scene)
 {
     unsigned victim = (unsigned)scene_below(scene, scene->layout.nodes), shards = scene->layout.masters;
     enum topology_level level = scene_one_in(scene, 3) ? TOPOLOGY_NODE : TOPOLOGY_ZONE;
-    bool stops[SCENE_SHARDS_MAX];
+    struct risk risks[SCENE_SHARDS_MAX];
     msec_t settled;
 
     for (unsigned tries = 0; !stays_quiet(scene); tries++)
@@ -163,16 +163,19 @@ static void prediction(struct scene *scene)
     if (scene->checker.failed)
         return;
     for (unsigned shard = 0; shard < shards; shard++)
-        stops[shard] = predicts_stop(scene, shard, level, victim);
+        risks[shard] = predict(scene, shard, level, victim);
     if (level == TOPOLOGY_ZONE)
         lose_zone(scene, scene->zones.of[victim]);
     else
         lose(scene, victim);
     settled = world_now(scene->world) + 3 * scene->node_timeout_ms;
     run_for(scene, WAIT_TIMEOUTS * scene->node_timeout_ms);
-    for (unsigned shard = 0; shard < shards; shard++)
-        if ((scene->oracle.shards[shard].served > settled) == stops[shard])
-            checker_fail(&scene->checker, "shard %u %s, against its master's prediction", shard, stops[shard] ? "serves" : "has stopped");
+    for (unsigned shard = 0; shard < shards; shard++) {
+        const bool serves = scene->oracle.shards[shard].served > settled;
+
+        if (serves == (risks[shard].cause != RISK_NONE) && !risks[shard].may_recover)
+            checker_fail(&scene->checker, "shard %u %s, against its master's prediction", shard, serves ? "serves" : "has stopped");
+    }
 }
 
 /* The operator promotes the replicas of two masters that are gone. The third shard has lost two of its three witnesses with them. */
