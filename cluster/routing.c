@@ -166,12 +166,20 @@ static const char *endpoint(const struct cluster_map *map, const struct routing_
     return announce_ip(&n->for_clients, client, n->ip);
 }
 
+/* Another node answers where it was. Clients retry after CLUSTERDOWN, but cannot follow a redirection to port 0. */
+static bool has_lost_address(const struct routing_node *n)
+{
+    return n->port == 0 && n->tls_port == 0;
+}
+
 size_t routing_error(const struct cluster_map *map, enum routing_verdict verdict, slot_t slot, uint16_t node, unsigned client,
                      char out[ROUTING_TEXT_MAX])
 {
     const char *text = "";
     const struct routing_node *n;
 
+    if ((verdict == ROUTING_ASK || verdict == ROUTING_MOVED) && node < map->node_count && has_lost_address(&map->nodes[node]))
+        verdict = ROUTING_UNBOUND;
     switch (verdict) {
     case ROUTING_UNBOUND:
     case ROUTING_CLAIMED:

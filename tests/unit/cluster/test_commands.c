@@ -556,6 +556,9 @@ START_TEST(routing__endpoint_follows_the_preferred_type)
     map.preferred_endpoint = CLUSTER_ENDPOINT_HOSTNAME;
     routing_error(&map, ROUTING_MOVED, 100, node, false, text);
     ck_assert_str_eq(text, "MOVED 100 ?:7001");
+    map.nodes[node].port = map.nodes[node].tls_port = 0;
+    routing_error(&map, ROUTING_MOVED, 100, node, false, text);
+    ck_assert_str_eq(text, "CLUSTERDOWN Hash slot not served");
     cluster_map_free(&map);
     lab_close(&l);
 }
