@@ -155,6 +155,10 @@ static void fill_round(struct draft *d, unsigned having, enum topology_level apa
     bool may_exchange = d->goal->shards != 0 && apart == d->spread_level;
 
     d->visit++;
+    EACH_SHARD (s, d) /* these cannot do without another zone, so they choose first */
+        if (s->placed_count == having && can_receive(s) && matching_is_confined(d, s) && augment(d, s, apart))
+            d->visit++;
+    d->visit++;
     EACH_SHARD (s, d)
         if (s->placed_count == having && can_receive(s) &&
             (augment(d, s, apart) || (may_exchange && count_domains(d, s) == 1 && exchange(d, s))))

@@ -153,6 +153,7 @@ RUNS = [
     Run("a TAKEOVER does not take back a moved slot whose keys were being deleted", "--regions --seed 929"),
     Run("a target whose FINISH is late does not claim slots that the source has taken back", "--moving --seed 1931"),
     Run("a replaced master that has just started claims no slot", "--moving --seed 5615"),
+    Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),
     Run("a winner whose stall was undetected is replaced in turn", "--sync --sick --seed 130523"),
