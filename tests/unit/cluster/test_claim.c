@@ -17,6 +17,14 @@ static void claim(struct town *t)
     ck_assert(cluster_slot_claimed(t->l.core, 5001));
 }
 
+/* Opens the town, in which the first slot begins to arrive from c. */
+static struct handover open_arrival(struct town *t)
+{
+    scene_open_town(t);
+    scene_slot(&t->l, CLUSTER_EVENT_ARRIVING, slots[0]);
+    return (struct handover){.source = t->c->id, .target = t->l.core->myself->id, .slots = slots, .slot_count = 1};
+}
+
 /* PONGs to all that was asked so far. */
 static void answer(struct town *t, struct peer *p)
 {
@@ -247,12 +255,8 @@ END_TEST
 START_TEST(claim__is_not_made_by_who_is_not_heard_by_a_majority)
 {
     struct town t;
-    struct handover job = {.slots = slots, .slot_count = 1};
+    const struct handover job = open_arrival(&t);
 
-    scene_open_town(&t);
-    job.source = t.c->id;
-    job.target = t.l.core->myself->id;
-    scene_slot(&t.l, CLUSTER_EVENT_ARRIVING, 5001);
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
     ck_assert(handover_may_claim(t.l.core, &job, 2));
     lab_ticks_alive(&t.l, 3 * LAB_TIMEOUT_MS, (struct peer *[]){t.r, t.e}, 2);
@@ -289,12 +293,8 @@ static uint64_t take_back_epoch(const struct town *t)
 START_TEST(claim__is_not_made_after_the_source_has_taken_the_slots_back)
 {
     struct town t;
-    struct handover job = {.slots = slots, .slot_count = 1};
+    const struct handover job = open_arrival(&t);
 
-    scene_open_town(&t);
-    job.source = t.c->id;
-    job.target = t.l.core->myself->id;
-    scene_slot(&t.l, CLUSTER_EVENT_ARRIVING, 5001);
     t.c->current_epoch = t.c->config_epoch = 100; /* it has imported other slots */
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
     ck_assert(handover_may_claim(t.l.core, &job, 2));
