@@ -264,7 +264,8 @@ def unknown_replica() -> None:
     def psync(port: int) -> str:
         with master.connect() as c:
             c.must("REPLCONF", "listening-port", port)
-            return str(c.command("PSYNC", "?", -1)[1])
+            c.send("PSYNC", "?", -1)
+            return str(c.line().lstrip(b"\n")[1:])  # a master sends line feeds while it prepares a full sync
 
     with six(sync_replication="no") as cluster:
         ready(cluster)
