@@ -434,7 +434,8 @@ static void handle(struct cluster *c, const struct cluster_event *event)
     case CLUSTER_EVENT_STAYING:
         for (size_t i = 0; i < event->slot_count; i++)
             slots_set_departing(c, event->slots[i], event->type == CLUSTER_EVENT_DEPARTING);
-        update_offered(c, node_find_slice(c, event->bytes), event->slots, event->slot_count);
+        if (event->type == CLUSTER_EVENT_DEPARTING)
+            update_offered(c, node_find_slice(c, event->bytes), event->slots, event->slot_count);
         holder_on_offer(c, event->slots, event->slot_count);
         break;
     case CLUSTER_EVENT_LEDGER:

@@ -153,7 +153,7 @@ static void hand_over(struct jobs *j, struct job *v)
         return;
     }
     if (!world_event(j->checker->world, v->from, &(struct cluster_event){
-                         .type = CLUSTER_EVENT_DEPARTING, .slots = v->slots, .slot_count = v->count}))
+                         .type = CLUSTER_EVENT_DEPARTING, .bytes = slice_str(h.target), .slots = v->slots, .slot_count = v->count}))
         return;
     tell(j, v, "writes wait, FINISH leaves");
     freeze(j, v, true);

@@ -324,6 +324,41 @@ START_TEST(claim__yields_to_a_source_that_has_taken_the_slots_back_by_a_smaller_
 }
 END_TEST
 
+/* Both sides have taken the same epoch: d for the offered slot, and this node for an import from c. */
+START_TEST(claim__of_an_offered_slot_is_not_overtaken_by_a_collision_of_epochs)
+{
+    static const slot_t offered = 100;
+    struct town t;
+    struct codec_header head;
+    uint8_t open[CODEC_SLOTS_SIZE] = {0};
+    struct buf ping = {0};
+    uint64_t basis;
+
+    scene_open_town(&t);
+    ck_assert_int_lt(memcmp(t.l.core->myself->id, t.d->id, CLUSTER_ID_SIZE), 0); /* so this node resolves a collision */
+    basis = t.l.core->myself->config_epoch;
+    lab_step(&t.l, &(struct cluster_event){.type = CLUSTER_EVENT_DEPARTING, .bytes = slice_str(t.d->id), .slots = &offered,
+                                           .slot_count = 1});
+    claim(&t);
+    lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
+    t.d->current_epoch = t.d->config_epoch = t.l.core->myself->config_epoch;
+    bit_set(t.d->slots, offered);
+    bit_set(open, offered);
+    head = lab_header(t.d, CODEC_PING);
+    codec_write_header(&ping, &head);
+    codec_write_extension_claim(&ping, basis, open);
+    codec_finish(&ping, 0, 1);
+    lab_deliver(&t.l, t.d->in, &ping);
+    ck_assert_ptr_eq(t.l.core->owner[offered], t.l.core->myself);
+    ck_assert_uint_eq(t.l.core->myself->config_epoch, t.d->config_epoch);
+
+    lab_say(&t.l, t.d, CODEC_PING); /* the claim is settled */
+    ck_assert_ptr_eq(t.l.core->owner[offered], lab_node(&t.l, t.d));
+    ck_assert_uint_gt(t.l.core->myself->config_epoch, t.d->config_epoch);
+    lab_close(&t.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -332,6 +367,7 @@ int main(void)
     tcase_add_test(tests, claim__an_answer_to_an_earlier_ping_does_not_count);
     tcase_add_test(tests, claim__a_refusal_does_not_count_and_a_restart_keeps_it_open);
     tcase_add_test(tests, claim__yields_to_who_was_elected_instead_of_the_source_though_by_a_smaller_epoch);
+    tcase_add_test(tests, claim__of_an_offered_slot_is_not_overtaken_by_a_collision_of_epochs);
     tcase_add_test(tests, claim__is_durable_at_who_agrees_before_the_answer_leaves);
     tcase_add_test(tests, claim__is_refused_by_who_voted_for_a_replica_of_the_source);
     tcase_add_test(tests, claim__its_epoch_is_below_what_a_majority_has_seen);
