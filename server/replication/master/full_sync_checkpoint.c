@@ -22,6 +22,7 @@
 #include "engine/store/damage.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_holdings.h"
+#include "server/replication/state/repl_slot_marks.h"
 #include "server/script/library.h"
 
 enum { BEHIND_MAX = 64 << 20, LEFT_BY_STANDBY_MAX = 4 };
@@ -49,6 +50,7 @@ static void held_free(struct repl *r, struct held *h)
         wal_hold_drop(r->wal, h->hold);
     buf_free(&h->manifest);
     buf_free(&h->holdings);
+    buf_free(&h->marks);
     buf_free(&h->libraries);
     free(h->file_bytes);
     free(h->file_names);
@@ -108,6 +110,7 @@ static enum err take_files(struct helds *all, struct held *h)
     }
     describe(h, &c, repl_selected_at(r, c.lsn));
     repl_holdings_describe(r, c.lsn, &h->holdings);
+    repl_marks_describe(r, c.lsn, &h->marks);
     log_event(LOG_NOTICE, "copy_checkpoint_taken id=%.8s position=%llu files=%zu bytes=%llu paused_us=%llu", h->id,
               (unsigned long long)h->lsn, h->files, (unsigned long long)h->bytes, (unsigned long long)c.pause_us);
     set_checkpoint_free(&c);

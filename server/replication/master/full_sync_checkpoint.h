@@ -25,6 +25,7 @@ struct held { /* constant but for `withdrawn` and the last group */
     uint32_t generation;  /* of the log, which a full sync of this node begins anew under the same replid */
     struct buf manifest;
     struct buf holdings;  /* at the position: repl_holdings_describe */
+    struct buf marks;     /* at the position: repl_marks_describe */
     struct buf libraries; /* of functions, at the position or a little later */
     uint64_t *file_bytes; /* by number */
     uint64_t *file_names; /* likewise: <name>.sst in the store */

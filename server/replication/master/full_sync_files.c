@@ -150,6 +150,8 @@ static void announce(struct job *j)
     buf_append_format(&text, "+FULLRESYNC %s %llu\r\n", j->held->replid, (unsigned long long)j->held->lsn);
     if (p->capa_holdings)
         buf_append_slice(&text, buf_slice(&j->held->holdings));
+    if (p->capa_slot_marks)
+        buf_append_slice(&text, buf_slice(&j->held->marks));
     buf_append_format(&text, "$FILES:%s\r\n", j->held->id);
     pthread_mutex_lock(&r->list.lock); /* no more newlines from here on */
     p->state = REPLICA_COPIES;

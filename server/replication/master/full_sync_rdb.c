@@ -188,16 +188,20 @@ static void announce(struct copy *c, const struct history *h, lsn_t lsn)
 {
     char text[128];
     int n = snprintf(text, sizeof text, "+FULLRESYNC %s %llu\r\n", h->replid, (unsigned long long)lsn);
-    struct buf holdings = {0};
+    struct buf holdings = {0}, marks = {0};
 
     repl_holdings_describe(c->repl, lsn, &holdings);
+    repl_marks_describe(c->repl, lsn, &marks);
     for (size_t i = 0; i < c->count; i++) {
         if (!c->group[i]->no_acks)
             client_push(c->group[i]->client, slice_of(text, (size_t)n));
         if (c->group[i]->capa_holdings && holdings.size > 0)
             client_push(c->group[i]->client, buf_slice(&holdings));
+        if (c->group[i]->capa_slot_marks && marks.size > 0)
+            client_push(c->group[i]->client, buf_slice(&marks));
     }
     buf_free(&holdings);
+    buf_free(&marks);
 }
 
 static void states_set(struct copy *c, lsn_t lsn)

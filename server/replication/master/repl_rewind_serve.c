@@ -255,6 +255,8 @@ static enum err send_begin(struct job *j, const struct history *h)
     buf_append_format(&j->out, "+FULLRESYNC %s %llu\r\n", h->replid, (unsigned long long)j->lsn);
     if (p->capa_holdings)
         repl_holdings_describe(r, j->lsn, &j->out);
+    if (p->capa_slot_marks)
+        repl_marks_describe(r, j->lsn, &j->out);
     buf_append_str(&j->out, REWIND_LINE "\r\n");
     TRY(put(j, &(struct rewind_message){.kind = REWIND_BEGIN,
                                         .begin = {.branch = j->request->branch,

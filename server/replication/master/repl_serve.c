@@ -21,6 +21,7 @@
 #include "server/replication/state/repl_copy_state.h"
 #include "server/replication/state/repl_holdings.h"
 #include "server/replication/state/repl_ledger.h"
+#include "server/replication/state/repl_slot_marks.h"
 #include "server/replication/state/repl_tail_sum.h"
 #include "server/replication/state/repl_users.h"
 #include "server/replication/sync/repl_sync_hooks.h"
@@ -148,6 +149,7 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
         p->capa_format_8 |= slice_is(value, COPY_FORMAT_8_CAPA);
         p->capa_libraries |= slice_is(value, COPY_LIBRARIES_CAPA);
         p->capa_holdings |= slice_is(value, HOLDINGS_CAPA);
+        p->capa_slot_marks |= slice_is(value, SLOT_MARKS_CAPA);
     } else if (slice_is(name, COPY_PLACE)) {
         return copy_place_parse(value, &p->place) == OK ? OK : ERR_SYNTAX;
     } else if (slice_is(name, "listening-port") || slice_is(name, "rdb-only")) {

@@ -4,7 +4,8 @@
  *   "$<length>\r\n" bytes                        or        "$EOF:<mark>\r\n" bytes mark
  *   "$FILES:<id>\r\n" frames: full_sync_receive.c fills the stage, the rest is the same
  *   "$REWIND\r\n" messages: repl_rewind.c fills the stage; the function libraries stay
- * In a cluster with regions, the holdings of the copy come first (holdings_file.h).
+ * In a cluster with regions, the holdings of the copy come first (holdings_file.h). In any cluster, its slot marks follow
+ * these (repl_slot_marks.h).
  *
  * (1) The old data is served, and is what a restart finds, until the new set is whole and durable; then both the data and the
  *     log change in one step (engine/set/copy/stage.h).
@@ -30,6 +31,7 @@
 #include "server/replication/replica/repl_rewind.h"
 #include "server/replication/replica/replica_priv.h"
 #include "server/replication/state/repl_region.h"
+#include "server/replication/state/repl_slot_marks.h"
 #include "server/replication/wire/rewind_message.h"
 #include "server/run/waiting.h"
 #include "server/script/library.h"
@@ -60,6 +62,7 @@ struct load {
     bool libraries_refused;
     struct rdb_left_out left_out;
     struct slot_imports imports; /* that a Redis or Valkey master is running */
+    struct buf marks[REPL_MARKS]; /* the messages of a Cairn master's slot marks; an empty one was not sent */
     struct staged_copy staged;
 };
 
@@ -158,6 +161,19 @@ static enum err next_line(struct load *l, struct slice *line)
     return OK;
 }
 
+static enum err read_mark(struct repl_wire *w, struct slice length, struct buf *message)
+{
+    uint64_t size;
+
+    if (!num_parse_u64(length, &size) || size > SLOT_MARK_BYTES_MAX)
+        return err_set(ERR_PROTOCOL, "the master's slot mark has an invalid length");
+    while (w->in.size - w->in_at < size)
+        TRY(repl_wire_fill(w));
+    buf_append(message, w->in.data + w->in_at, size);
+    w->in_at += size;
+    return OK;
+}
+
 /* Reads the lines that follow +FULLRESYNC. */
 static enum err framing(struct load *l)
 {
@@ -168,6 +184,10 @@ static enum err framing(struct load *l)
     TRY(next_line(l, &line));
     if (slice_skip(&line, HOLDINGS_LINE)) {
         TRY(repl_release_read(l->wire, line, &l->staged.at.holdings));
+        TRY(next_line(l, &line));
+    }
+    for (int i = 0; i < REPL_MARKS && slice_skip(&line, SLOT_MARK_LINE); i++) {
+        TRY(read_mark(l->wire, line, &l->marks[i]));
         TRY(next_line(l, &line));
     }
     atomic_store(&r->replica->copy_bytes, 0);
@@ -334,6 +354,13 @@ static void take_the_rest(struct load *l)
         repl_unapplied_note(r, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("a library of the master does not load here"));
 }
 
+/* In reverse, because the cluster service must hear of open slots first: keys that MIGRATE has brought are no sign of a claim. */
+static void note_marks(const struct load *l)
+{
+    for (int i = REPL_MARKS - 1; i >= 0; i--)
+        repl_note_mark_message(l->wire->repl, buf_slice(&l->marks[i]));
+}
+
 static enum err commit_stage(void *context)
 {
     struct load *l = context;
@@ -350,6 +377,7 @@ static enum err put_in_place(struct load *l, msec_t began_ms)
     repl_rewind_committed(r, l->by_rewind);
     if (!l->by_rewind)
         take_the_rest(l);
+    note_marks(l);
     notify_clients(r->node);
     if (!l->by_rewind)
         log_event(LOG_NOTICE, "primary_copy_in_place offset=%llu ms=%lld", (unsigned long long)l->lsn,
@@ -369,6 +397,8 @@ static enum err load_end(struct load *l, enum err e, bool is_usable)
     char text[512];
 
     buf_free(&l->libraries);
+    for (int i = 0; i < REPL_MARKS; i++)
+        buf_free(&l->marks[i]);
     libraries_unref(l->compiled);
     slot_imports_fini(&l->imports);
     if (e == OK || (is_usable && repl_holdings_prepared(l->wire->repl, NULL)))

@@ -2,8 +2,8 @@
  * repl_slot_marks.c - which slots' keys are arriving at the primary, and which ones SETSLOT has opened there: said in the stream, and
  * heard there.
  *
- * The whole text is said each time, in front of the first key and again every second, so that a replica that came meanwhile by a
- * whole copy knows it too. Only the cluster core acts on it, when this replica is promoted.
+ * The whole text is said each time, in front of the first key and again every second. A full sync skips these, so it carries the
+ * marks of its own position. Only the cluster core acts on it, when this replica is promoted.
  */
 #include "server/replication/state/repl_slot_marks.h"
 
@@ -18,11 +18,20 @@
 #include "server/replication/state/repl_users.h"
 #include "server/replication/state/repl_verify.h"
 
-enum { MARK_BYTES_MAX = 1 << 20 };
+enum { RECENT_CHANGES_MAX = 32 }; /* far more than happen while the position of a full sync is chosen */
 
 static const char *const prefixes[REPL_MARKS] = {
     [REPL_MARK_ARRIVING] = "cairn-arriving ",
     [REPL_MARK_OPEN] = "cairn-open ",
+};
+
+/* The last changes of one mark on this master. */
+struct recent_changes {
+    struct change {
+        lsn_t position; /* at which its frame begins */
+        struct buf message;
+    } ring[RECENT_CHANGES_MAX];
+    uint64_t count;
 };
 
 struct repl_marks {
@@ -32,18 +41,67 @@ struct repl_marks {
         bool told; /* it has not been taken yet */
         struct buf text;
     } last[REPL_MARKS]; /* Under link.lock: what the master said last */
+
+    pthread_mutex_t said_lock; /* no other lock is taken under it */
+    struct recent_changes said[REPL_MARKS];
 };
 
 void repl_marks_open(struct repl *r)
 {
     r->marks = xcalloc(1, sizeof *r->marks);
+    pthread_mutex_init(&r->marks->said_lock, NULL);
 }
 
 void repl_marks_close(struct repl *r)
 {
-    for (int i = 0; i < REPL_MARKS; i++)
+    for (int i = 0; i < REPL_MARKS; i++) {
         buf_free(&r->marks->last[i].text);
+        for (int k = 0; k < RECENT_CHANGES_MAX; k++)
+            buf_free(&r->marks->said[i].ring[k].message);
+    }
+    pthread_mutex_destroy(&r->marks->said_lock);
     free(r->marks);
+}
+
+/* Under said_lock. Empty if the position lies before all recent changes. */
+static struct slice message_at(const struct recent_changes *said, lsn_t position)
+{
+    for (uint64_t age = 1; age <= said->count && age <= RECENT_CHANGES_MAX; age++) {
+        const struct change *change = &said->ring[(said->count - age) % RECENT_CHANGES_MAX];
+
+        if (change->position < position)
+            return buf_slice(&change->message);
+    }
+    return SLICE_LITERAL("");
+}
+
+static void remember(struct repl_marks *marks, enum repl_mark which, struct slice message, lsn_t position)
+{
+    struct recent_changes *said = &marks->said[which];
+
+    pthread_mutex_lock(&marks->said_lock);
+    if (!slice_equal(message_at(said, position), message)) {
+        struct change *change = &said->ring[said->count++ % RECENT_CHANGES_MAX];
+
+        change->position = position;
+        buf_clear(&change->message);
+        buf_append_slice(&change->message, message);
+    }
+    pthread_mutex_unlock(&marks->said_lock);
+}
+
+void repl_marks_describe(struct repl *r, lsn_t position, struct buf *out)
+{
+    pthread_mutex_lock(&r->marks->said_lock);
+    for (int i = 0; i < REPL_MARKS; i++) {
+        const struct slice message = message_at(&r->marks->said[i], position);
+
+        if (message.size == 0 || message.size > SLOT_MARK_BYTES_MAX)
+            continue;
+        buf_append_format(out, SLOT_MARK_LINE "%zu\r\n", message.size);
+        buf_append_slice(out, message);
+    }
+    pthread_mutex_unlock(&r->marks->said_lock);
 }
 
 bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, bool needed)
@@ -59,7 +117,7 @@ bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, boo
     pthread_mutex_lock(&r->role.lock);
     may = repl_may_mark(r);
     if (may) {
-        (void)repl_append_mark(r, buf_slice(&text));
+        remember(r->marks, which, buf_slice(&message), repl_append_mark(r, buf_slice(&text)));
         may = wal_write(r->wal) == OK;
     }
     pthread_mutex_unlock(&r->role.lock);
@@ -89,19 +147,24 @@ void repl_note_mark(struct repl *r, enum repl_mark which, struct slice text)
     pthread_mutex_unlock(&r->link.lock);
 }
 
+void repl_note_mark_message(struct repl *r, struct slice message)
+{
+    for (int i = 0; i < REPL_MARKS; i++) {
+        const size_t size = strlen(prefixes[i]);
+
+        if (message.size < size || message.size > SLOT_MARK_BYTES_MAX || memcmp(message.data, prefixes[i], size) != 0)
+            continue;
+        repl_note_mark(r, i, slice_of(message.data + size, message.size - size));
+    }
+}
+
 void repl_note_ping(struct repl *r, struct slice message)
 {
     repl_verify_note_ping(r, message);
     repl_ledger_note_ping(r, message);
     repl_backup_times_note_ping(r, message);
     repl_users_note_ping(r, message);
-    for (int i = 0; i < REPL_MARKS; i++) {
-        const size_t size = strlen(prefixes[i]);
-
-        if (message.size < size || message.size > MARK_BYTES_MAX || memcmp(message.data, prefixes[i], size) != 0)
-            continue;
-        repl_note_mark(r, i, slice_of(message.data + size, message.size - size));
-    }
+    repl_note_mark_message(r, message);
 }
 
 bool repl_take_mark(struct repl *r, enum repl_mark which, struct buf *text)
@@ -119,7 +182,11 @@ bool repl_take_mark(struct repl *r, enum repl_mark which, struct buf *text)
     return told;
 }
 
-void repl_forget_open_mark(struct repl *r)
+void repl_marks_on_new_master(struct repl *r)
 {
     r->marks->last[REPL_MARK_OPEN].told = false;
+    pthread_mutex_lock(&r->marks->said_lock);
+    for (int i = 0; i < REPL_MARKS; i++)
+        r->marks->said[i].count = 0;
+    pthread_mutex_unlock(&r->marks->said_lock);
 }

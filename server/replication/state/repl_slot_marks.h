@@ -6,6 +6,16 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/types.h"
+
+/*
+ * A replica with this capability gets the marks as of the position of a full sync or a rewind before its data, each as the line
+ * "$SLOTMARK:<length>\r\n" and the message of the PING. So it knows them even if its master fails before the stream repeats them.
+ */
+#define SLOT_MARKS_CAPA "cairn-slot-marks"
+#define SLOT_MARK_LINE "$SLOTMARK:"
+
+enum { SLOT_MARK_BYTES_MAX = 1 << 20 };
 
 struct repl;
 
@@ -33,8 +43,12 @@ void repl_marks_open(struct repl *r);
 void repl_marks_close(struct repl *r);
 /* The link thread: keeps the text for repl_take_mark. */
 void repl_note_mark(struct repl *r, enum repl_mark which, struct slice text);
-/* Under link.lock: the master has changed, so what the former one has said of its open slots is not passed on. */
-void repl_forget_open_mark(struct repl *r);
+/* The link thread: the same for the message of a PING. Other messages are ignored. */
+void repl_note_mark_message(struct repl *r, struct slice message);
+/* Under link.lock: this node has a new master. The open slots of the former one, and this node's own marks, are not passed on. */
+void repl_marks_on_new_master(struct repl *r);
+/* Appends a SLOT_MARK_LINE for each mark that this master had said last at that position, unless that is many changes ago. */
+void repl_marks_describe(struct repl *r, lsn_t position, struct buf *out);
 /* A full sync or a rewind has got its position, and skips the marks before it. No lock may be held. */
 void repl_repeat_marks(struct repl *r);
 

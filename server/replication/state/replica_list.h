@@ -50,7 +50,7 @@ struct replica {
     bool capa_files;               /* it takes files: full_sync_frame.h */
     bool capa_format;              /* of format 5, too */
     bool capa_format_7, capa_format_8;
-    bool capa_holdings;
+    bool capa_holdings, capa_slot_marks;
     bool capa_libraries;     /* and the function libraries with them */
     bool no_files;           /* but cannot have them now */
     struct copy_place place; /* of an unfinished copy that it has */

@@ -49,6 +49,14 @@ bool async_mover_receive(struct server *s, const struct cargo_entry *entry)
     return s->p.uplink.state == UPLINK_STREAMING;
 }
 
+void async_mover_receive_copy(struct server *s)
+{
+    const struct cargo_entry entry = cargo_last(&s->scene->cargo, &s->log, s->log.size, ENTRY_OPEN);
+
+    if (entry.kind == ENTRY_OPEN)
+        async_mover_receive(s, &entry);
+}
+
 /* ---- A job ---- */
 
 static struct handover handover_of(struct scene *scene, const struct async_move *m, const slot_t *slot)

@@ -30,4 +30,7 @@ bool async_mover_holds(const struct server *s, slot_t slot);
 /* A replica applies an ENTRY_OPEN. False if its link has ended meanwhile. */
 bool async_mover_receive(struct server *s, const struct cargo_entry *entry);
 
+/* A replica has installed a snapshot, which carries the last ENTRY_OPEN before its position. */
+void async_mover_receive_copy(struct server *s);
+
 #endif

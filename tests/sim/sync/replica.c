@@ -126,6 +126,8 @@ static void install_snapshot(struct server *s)
         return;
     replica_replace_log(s, &s->p.uplink.snapshot);
     begin_streaming(s);
+    if (s->scene->regions.on && s->p.uplink.state == UPLINK_STREAMING)
+        async_mover_receive_copy(s);
 }
 
 static void grant_lease(struct server *s, msec_t beat)

@@ -185,3 +185,27 @@ def _() -> None:
         start(cluster, first, target, (0, 10))
         start(cluster, second, target, (6000, 6010))
         equal([finished(source)["state"] for source in (first, second)], ["success"] * 2)
+
+
+def add_marks_test(copy: str, **options: object) -> None:
+    @test(f"a replica that has only had a full sync by {copy} deletes the keys of an unfinished import when it is promoted")
+    def _() -> None:
+        with Cluster(3, **OPTIONS) as cluster:
+            source, target, other = cluster.nodes
+            must(source, "SET", "{b}", "value")
+            must(source, "DEBUG", "SLOT-MIGRATION-DELAY", 60000, "streaming")
+            start(cluster, source, target, (SLOT, SLOT))
+            wait_until(lambda: must(target, "CLUSTER", "COUNTKEYSINSLOT", SLOT) == 1, 30, "the key has arrived")
+            own_slot = must(target, "CLUSTER", "KEYSLOT", "c")
+            must(target, "CLUSTER", "SETSLOT", own_slot, "MIGRATING", cluster.id_of(other))
+            must(target, "CLIENT", "PAUSE", 60000, "WRITE")         # a paused master adds no marks to its stream
+            replica = add_replica(cluster, target, **options)
+            equal(must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT), 1)
+            target.kill()
+            must(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+            wait_until(lambda: must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT) == 0, 30, "the imported key is deleted")
+            true(f"[{own_slot}->-{cluster.id_of(other)}]".encode() in must(replica, "CLUSTER", "NODES"), "the open slot is inherited")
+
+
+add_marks_test("files")
+add_marks_test("RDB", repl_copy_files="no")
