@@ -63,6 +63,26 @@ bool failure_report_counts(const struct cluster *c, const struct node *n, const 
     return record != NULL ? sync_record_has_witness(record, reporter->id) : node_is_master(reporter);
 }
 
+/*
+ * A master without slots, such as one that was replaced, must not help a minority to a quorum: when their partition ends, they would
+ * have healthy masters failed over. It counts only where the other voters are too few to elect anybody, so that FAIL is still shown.
+ */
+static bool adds_to_quorum(const struct cluster *c, const struct node *n, const struct node *reporter)
+{
+    return failure_report_counts(c, n, reporter) && (node_is_voter(reporter) || node_voters(c) - node_is_voter(n) < node_quorum(c));
+}
+
+static bool has_quorum_of_masters(struct cluster *c, struct node *n)
+{
+    size_t votes = adds_to_quorum(c, n, c->myself);
+
+    if (n->report_count + 1 < node_quorum(c))
+        return false;
+    for (size_t i = failure_report_count(c, n); i-- > 0;)
+        votes += adds_to_quorum(c, n, n->reports[i].reporter);
+    return votes >= node_quorum(c);
+}
+
 /* Whether a majority of the masters with slots holds n as failing, or a majority of the witnesses that take their place. */
 static bool has_quorum(struct cluster *c, struct node *n)
 {
@@ -70,7 +90,7 @@ static bool has_quorum(struct cluster *c, struct node *n)
     size_t votes = failure_report_counts(c, n, c->myself);
 
     if (record == NULL)
-        return n->report_count + 1 >= node_quorum(c) && failure_report_count(c, n) + votes >= node_quorum(c);
+        return has_quorum_of_masters(c, n);
     for (size_t i = failure_report_count(c, n); i-- > 0;)
         votes += sync_record_has_witness(record, n->reports[i].reporter->id);
     return 2 * votes > record->witness_count;

@@ -153,6 +153,9 @@ RUNS = [
     Run("a TAKEOVER does not take back a moved slot whose keys were being deleted", "--regions --seed 929"),
     Run("a target whose FINISH is late does not claim slots that the source has taken back", "--moving --seed 1931"),
     Run("a replaced master that has just started claims no slot", "--moving --seed 5615"),
+    Run("a source that takes its target's epoch for another import does not take the slots back", "--moving --seed 486193175"),
+    Run("a replica that takes over right after a full sync deletes the keys of an unfinished import", "--regions --seed 1298"),
+    Run("a replaced master does not help a minority to fail healthy masters when a partition ends", "--moving --seed 9103"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),

@@ -175,6 +175,35 @@ START_TEST(reports__are_counted_withdrawn_and_expire_after_two_timeouts)
 }
 END_TEST
 
+START_TEST(reports__of_masters_without_slots_make_no_quorum_among_enough_voters)
+{
+    struct scene s;
+
+    scene_open(&s);
+    alive(&s, 2 * LAB_TIMEOUT_MS, false);
+    lab_say_gossip(&s.l, s.a, s.sick, NODE_MASTER | NODE_PFAIL);
+    lab_say_gossip(&s.l, lab_peer(&s.l, 3, 'd', 0, -1, 0), s.sick, NODE_MASTER | NODE_PFAIL);
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_COUNT_FAILURE_REPORTS, s.sick->id), "2");
+    ck_assert(!node_is(sick(&s), NODE_FAIL));
+    lab_say_gossip(&s.l, s.b, s.sick, NODE_MASTER | NODE_PFAIL);
+    ck_assert(node_is(sick(&s), NODE_FAIL));
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(reports__of_masters_without_slots_count_where_nobody_can_be_elected)
+{
+    struct lab l;
+    struct peer *only;
+
+    lab_open(&l);
+    only = lab_peer(&l, 0, 'a', 1, 0, SLOTS - 1);
+    lab_ticks(&l, 2 * LAB_TIMEOUT_MS);
+    ck_assert(node_is(lab_node(&l, only), NODE_FAIL));
+    lab_close(&l);
+}
+END_TEST
+
 START_TEST(reports__of_replicas_do_not_count)
 {
     struct scene s;
@@ -415,6 +444,8 @@ int main(void)
     tcase_add_test(tests, fail__needs_the_majority_of_masters_and_is_broadcast);
     tcase_add_test(tests, fail__reports_that_came_first_count_at_the_moment_of_pfail);
     tcase_add_test(tests, reports__are_counted_withdrawn_and_expire_after_two_timeouts);
+    tcase_add_test(tests, reports__of_masters_without_slots_make_no_quorum_among_enough_voters);
+    tcase_add_test(tests, reports__of_masters_without_slots_count_where_nobody_can_be_elected);
     tcase_add_test(tests, reports__of_replicas_do_not_count);
     tcase_add_test(tests, fail_message__is_believed_but_not_about_myself);
     tcase_add_test(tests, fail__of_a_master_with_slots_clears_only_after_two_timeouts);
