@@ -56,6 +56,11 @@ struct incoming {
 
 /* ---- Any type ---- */
 
+static bool is_ping_like(unsigned type)
+{
+    return type == CODEC_PING || type == CODEC_PONG || type == CODEC_MEET;
+}
+
 static void apply_header(struct cluster *c, struct incoming *in)
 {
     struct node *n = in->sender;
@@ -70,11 +75,12 @@ static void apply_header(struct cluster *c, struct incoming *in)
     if (in->h.current_epoch > n->seen_epoch)
         n->seen_epoch = in->h.current_epoch;
     epoch_hear(c, in->h.current_epoch);
-    /* A replica's header carries its master's epoch, which the master tells by itself. */
-    if (in->h.master[0] == '\0' && in->h.config_epoch > n->config_epoch) {
+    if (in->h.master[0] != '\0') /* a replica's header carries its master's epoch, which the master tells by itself */
+        return;
+    /* An epoch is taken only with its slots. Beside older ones, an UPDATE from here would take back slots that the master has given away. */
+    if (is_ping_like(in->h.type) && in->h.config_epoch > n->config_epoch)
         node_set_config_epoch(c, n, in->h.config_epoch);
-        epoch_hear(c, in->h.config_epoch);
-    }
+    epoch_hear(c, in->h.config_epoch);
 }
 
 /* The sender tells of another master's claim. */
@@ -398,11 +404,6 @@ static struct node *known_sender(struct cluster *c, const char *id)
     struct node *n = node_find(c, id);
 
     return n == NULL || n == c->myself || node_is(n, NODE_HANDSHAKE) ? NULL : n;
-}
-
-static bool is_ping_like(unsigned type)
-{
-    return type == CODEC_PING || type == CODEC_PONG || type == CODEC_MEET;
 }
 
 /* Only now: the answer says that the claim is durable here, or that it is refused. */

@@ -52,6 +52,26 @@ START_TEST(update_rule__the_source_of_a_move_yields_to_its_target_at_an_equal_ep
 }
 END_TEST
 
+/* Otherwise this node's UPDATE would tell the slots that the master has given away with its new epoch. */
+START_TEST(update_rule__an_epoch_is_taken_only_with_its_slots)
+{
+    struct lab l;
+    struct peer *a, *b;
+
+    lab_open(&l);
+    a = lab_peer(&l, 0, 'a', 5, 100, 199);
+    b = lab_peer(&l, 1, 'b', 4, 300, 399);
+    scene_claims(a, 150, 199);
+    a->config_epoch = a->current_epoch = 7;
+    lab_say_fail(&l, a, b);
+    ck_assert_uint_eq(l.core->current_epoch, 7);
+    ck_assert_uint_eq(lab_node(&l, a)->config_epoch, 5);
+    lab_say(&l, a, CODEC_PING);
+    ck_assert_uint_eq(lab_node(&l, a)->config_epoch, 7);
+    lab_close(&l);
+}
+END_TEST
+
 START_TEST(update_rule__a_sender_with_an_old_claim_is_told_by_update)
 {
     struct lab l;
@@ -370,6 +390,7 @@ int main(void)
     tcase_add_test(tests, claim__does_not_take_at_once_what_delslots_found_without_an_owner);
     tcase_add_test(tests, update_rule__a_greater_epoch_takes_a_slot_and_an_equal_one_does_not);
     tcase_add_test(tests, update_rule__the_source_of_a_move_yields_to_its_target_at_an_equal_epoch);
+    tcase_add_test(tests, update_rule__an_epoch_is_taken_only_with_its_slots);
     tcase_add_test(tests, update_rule__a_sender_with_an_old_claim_is_told_by_update);
     tcase_add_test(tests, update_rule__a_slot_whose_owner_stopped_claiming_goes_to_any_claimer);
     tcase_add_test(tests, update_rule__a_mark_is_forgotten_when_the_owner_claims_again);
