@@ -45,6 +45,8 @@ static void claim_in_doubt(struct cluster *c, slot_t slot)
         return;
     if (!node_is_master(c->myself->master)) /* the bus has overtaken its stream, and its successor makes the claim */
         return;
+    if (node_is_standby(c->myself->master)) /* its stream is still that of an abandoned generation */
+        return;
     slots_assign(c, slot, c->myself->master);
     if (c->owner[slot]->open_count == 0 || c->owner[slot]->claim_basis == basis)
         claim_open(c, slot, basis);
