@@ -156,9 +156,13 @@ RUNS = [
     Run("a source that takes its target's epoch for another import does not take the slots back", "--moving --seed 486193175"),
     Run("a replica that takes over right after a full sync deletes the keys of an unfinished import", "--regions --seed 1298"),
     Run("a replaced master does not help a minority to fail healthy masters when a partition ends", "--moving --seed 9103"),
+    Run("an UPDATE does not take back a slot that two masters have just exchanged", "--regions --seed 100421"),
+    Run("a replica does not assign slots to a master that has become a standby node", "--regions --seed 100012"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),
+    Run("a replica migration that is due is not blamed on the link between the regions", "--regions --sync --seed 100181"),
+    Run("witnesses may forget a record when they adopt a promotion before its master does", "--regions --sync --seed 100466"),
     Run("a winner whose stall was undetected is replaced in turn", "--sync --sick --seed 130523"),
     Run("a record that is lost with a sick shard's only member does not count as a copy", "--sync --sick --seed 133425"),
     Run("a record that is lost with a shard's only member does not count as a copy", "--sync --seed 500000472"),

@@ -16,6 +16,7 @@ enum {
     PROMOTION_MS = 5000,
     SETTLE_MS = 60000,
     QUIET_MS = 3000, /* longer than any message is delayed */
+    MIGRATION_MS = 6000, /* after which a replica has moved to a master that has none */
     PROMOTION_TRIES = 4,
     EPOCH_LEAP = 1000,
 };
@@ -78,10 +79,28 @@ static void settle(struct scene *scene, const char *after)
     scene->regions.audit.has_lost_disk = false;
 }
 
-/* For episodes that tolerate no disturbance: delayed messages and elections of the previous one are over. */
+/* Whether one active master has no replica in its region, and another has one to spare. */
+static bool may_migrate_replica(struct scene *scene)
+{
+    bool has_orphan = false, has_spare = false;
+
+    for (const struct server *s = scene->servers; s < scene->servers + scene->layout.nodes; s++) {
+        unsigned replicas = 0;
+
+        if (!server_is_up(s) || !node_is_voter(server_core(s)->myself))
+            continue;
+        for (unsigned i = 0; i < scene->layout.nodes; i++)
+            replicas += scene->servers[i].p.master == (int)s->index && regions_of(scene, i) == regions_of(scene, s->index);
+        has_orphan |= replicas == 0;
+        has_spare |= replicas > 1;
+    }
+    return has_orphan && has_spare;
+}
+
+/* For episodes that tolerate no disturbance: delayed messages, elections and replica migrations of the previous one are over. */
 static void rest(struct scene *scene)
 {
-    history_run_for(scene, QUIET_MS);
+    history_run_for(scene, may_migrate_replica(scene) ? MIGRATION_MS : QUIET_MS);
     settle(scene, "a rest");
 }
 

@@ -106,14 +106,21 @@ static bool members_have_newer(const struct scene *scene, const struct sync_reco
     return true;
 }
 
-bool ledger_is_stored(const struct scene *scene, const struct sync_record *record)
+/* A node forgets the records of a generation when it adopts a later one. */
+static bool has_later_generation(const struct scene *scene, int node, unsigned leader)
+{
+    return scene->regions.on && scene->regions.audit.saved[node]->number > scene->regions.audit.saved[leader]->number;
+}
+
+bool ledger_is_stored(const struct scene *scene, unsigned leader, const struct sync_record *record)
 {
     unsigned count = 0;
 
     for (unsigned i = 0; i < record->witness_count; i++) {
         int node = scene_node_named(scene, record->witnesses[i]);
 
-        count += node == NOBODY || scene->servers[node].has_snapshot || compare_kept(&scene->ledger.nodes[node], record) >= 0;
+        count += node == NOBODY || scene->servers[node].has_snapshot || has_later_generation(scene, node, leader) ||
+                 compare_kept(&scene->ledger.nodes[node], record) >= 0;
     }
     return 2 * count > record->witness_count || (record->serial > 0 && members_have_newer(scene, record, true));
 }

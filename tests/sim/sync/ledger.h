@@ -43,9 +43,9 @@ const struct server *ledger_holder(const struct scene *scene, const struct sync_
 
 /*
  * Whether a majority of the record's witnesses has it or a newer one. Within a term, all its members will do too. Nodes that no longer
- * exist, or that were rolled back, are taken to have had it.
+ * exist, that were rolled back, or that have adopted a promotion which the leader has not heard of, are taken to have had it.
  */
-bool ledger_is_stored(const struct scene *scene, const struct sync_record *record);
+bool ledger_is_stored(const struct scene *scene, unsigned leader, const struct sync_record *record);
 
 /* Whether a member could win a term with this record: that member and a majority of the witnesses exist and have no newer one. */
 bool ledger_could_win(const struct scene *scene, const struct sync_record *record);

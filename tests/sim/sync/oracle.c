@@ -187,7 +187,7 @@ void oracle_view(struct scene *scene, const struct server *s, const struct sync_
     const struct sync_view *old = &s->p.view;
 
     check_promise(scene, s, view);
-    if (view->leading && !view->changing && !ledger_is_stored(scene, &view->record))
+    if (view->leading && !view->changing && !ledger_is_stored(scene, s->index, &view->record))
         checker_fail(&scene->checker, "node %u leads with a record that most of its witnesses do not have", s->index);
     if (view->term != 0 && view->term != old->term)
         check_term(scene, s, view);
