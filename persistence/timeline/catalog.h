@@ -15,6 +15,7 @@
 #define CATALOG_NONE SIZE_MAX
 
 enum { CATALOG_OWNER_ID_BYTES = 8 };
+enum { CATALOG_SILENCE_MS_MAX = 30000 }; /* beyond its archive-interval, for a master that still runs */
 
 struct catalog_history {
     char replid[HISTORY_ID_BYTES + 1];

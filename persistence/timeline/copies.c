@@ -6,10 +6,7 @@
 #include "persistence/restored.h"
 #include "persistence/timeline/peers.h"
 
-enum {
-    OVERLAP_MS_MIN = 3000,  /* more than the clocks differ, and than an archiver needs to notice a failover */
-    SILENCE_MS_MAX = 30000, /* beyond its archive-interval, for a master that still runs */
-};
+enum { OVERLAP_MS_MIN = 3000 }; /* more than the clocks differ, and than an archiver needs to notice a failover */
 
 static bool is_copy(const struct catalog_history *h)
 {
@@ -94,7 +91,7 @@ static bool belongs_to(const struct catalog *c, size_t history, const struct cat
         return false;
     if (h->parent == CATALOG_NONE)
         return h->started_ms > copy->started_ms && h->started_ms <= copy->seen_ms;
-    patience_ms = (msec_t)h->last_run->notes.interval_s * 1000 + SILENCE_MS_MAX;
+    patience_ms = (msec_t)h->last_run->notes.interval_s * 1000 + CATALOG_SILENCE_MS_MAX;
     return restored_is_marked_moved(h->replid) && h->started_ms + patience_ms > copy->started_ms &&
            h->started_ms < copy->started_ms + patience_ms && line_seen_ms(c, history) < h->started_ms + patience_ms;
 }

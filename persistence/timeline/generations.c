@@ -6,7 +6,6 @@
 #include "base/timestamp.h"
 
 enum { FIRST_GENERATION = 1 }; /* it begins when the nodes get a region, and replaces nobody */
-enum { OUTLIVED_MS = 30000 };  /* beyond the archive-interval */
 
 void generations_note(struct catalog_history *h, struct archive_generation generation)
 {
@@ -85,7 +84,7 @@ enum err generations_check_undisputed(const struct catalog *c, size_t owner)
 
 bool generations_outlives(const struct catalog *c, size_t owner, msec_t seen_ms, msec_t other_seen_ms)
 {
-    return seen_ms > other_seen_ms + catalog_interval_ms(c, owner) + OUTLIVED_MS;
+    return seen_ms > other_seen_ms + catalog_interval_ms(c, owner) + CATALOG_SILENCE_MS_MAX;
 }
 
 uint64_t generations_newest(const struct catalog *c, size_t owner)
