@@ -108,6 +108,8 @@ static bool may_reelect(const struct cluster *c, const struct node *master, cons
 {
     if (!node_is_voter(c->myself) || !node_is_voter(master) || c->disk_stalled || c->yielded)
         return false;
+    if (c->myself->config_epoch == h->current_epoch) /* taken without a vote, perhaps for a slot that the master still claims */
+        return false;
     return h->current_epoch == c->current_epoch && c->failover->last_vote_epoch < c->current_epoch && !ballot_is_pending(c, master) &&
            !claim_is_old(c, master, h) && master->out != NULL && master->out->connected;
 }
