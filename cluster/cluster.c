@@ -310,8 +310,11 @@ static void start(struct cluster *c)
 }
 
 /* An atomic migration moved the data here: the claim, durable, then known to all (docs/internals/cluster.md, C1 and C2). */
-static void claim(struct cluster *c, const slot_t *slots, size_t count, uint64_t epoch_above)
+static void claim(struct cluster *c, const struct cluster_event *event)
 {
+    const slot_t *slots = event->slots;
+    const size_t count = event->slot_count;
+    const uint64_t epoch_above = event->epoch_above;
     uint64_t basis = epoch_above;
 
     check(node_is_master(c->myself));
@@ -325,6 +328,8 @@ static void claim(struct cluster *c, const slot_t *slots, size_t count, uint64_t
     for (size_t i = 0; i < count; i++) {
         bool taken_back = c->owner[slots[i]] == c->myself;
 
+        if (event->type == CLUSTER_EVENT_TAKE_BACK && !taken_back)
+            continue;
         slots_set_importing(c, slots[i], NULL);
         slots_set_departing(c, slots[i], false);
         arrival_claim(c, slots[i]);
@@ -419,7 +424,8 @@ static void handle(struct cluster *c, const struct cluster_event *event)
             slots_set_dropping(c, event->slots[i], false);
         break;
     case CLUSTER_EVENT_CLAIM:
-        claim(c, event->slots, event->slot_count, event->epoch_above);
+    case CLUSTER_EVENT_TAKE_BACK:
+        claim(c, event);
         break;
     case CLUSTER_EVENT_RESERVE:
         epoch_reserve(c, event->epoch_above);
@@ -561,7 +567,7 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
     voter = node_is_voter(c->myself);
     handle(c, event);
     if (!voter && node_is_voter(c->myself) &&
-        (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM))
+        (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM || event->type == CLUSTER_EVENT_TAKE_BACK))
         state_begin_lease(c);
     self_check_run(c, event->type);
     region_run(c, event->type);

@@ -176,6 +176,7 @@ enum cluster_event_type {
     CLUSTER_EVENT_REPLICATION,   /* replication: where this node's data stands; see struct cluster_replication */
     CLUSTER_EVENT_DROPPED,       /* slots: the keys of a CLUSTER_SLOT_LOST are gone, durably */
     CLUSTER_EVENT_CLAIM,         /* slots taken over by an atomic migration: bump epoch, claim, persist, broadcast */
+    CLUSTER_EVENT_TAKE_BACK,     /* the same at the source, for those of the offered slots that it still owns */
     CLUSTER_EVENT_RESERVE,       /* epoch_above: a CLAIM above it will be made (handover_reserved) */
     CLUSTER_EVENT_ARRIVING,      /* slots whose keys begin to arrive here by an atomic migration, or at this replica's master;
                                   * durable when the step ends. Until CLAIM they are another node's */

@@ -131,8 +131,10 @@ enum handover_verdict handover_judge(const struct cluster *core, const struct ha
 {
     struct handover_owners o = handover_owners(core, h);
 
-    if (o.mine < h->slot_count)
-        return o.targets > 0 ? HANDOVER_CLAIMED : HANDOVER_NOT_CLAIMED; /* or somebody else's, who was elected */
+    if (o.targets > 0)
+        return HANDOVER_CLAIMED;
+    if (o.mine == 0) /* they are somebody else's, who was elected. If the target's successor has only some, its claim may yet come */
+        return HANDOVER_NOT_CLAIMED;
     if (*since == 0 || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_TAKE_BACK_CUT_OFF) == 0))
         *since = core->now;
     return core->now - *since > UNHEARD_TIMEOUTS * core->config.node_timeout_ms ? HANDOVER_TAKE_BACK : HANDOVER_UNKNOWN;
@@ -140,8 +142,9 @@ enum handover_verdict handover_judge(const struct cluster *core, const struct ha
 
 bool handover_may_take_back(const struct cluster *core, const struct handover *h)
 {
-    return handover_owners(core, h).mine == h->slot_count &&
-           (state_is_heard(core) || (core->planted_bugs & CLUSTER_BUG_TAKE_BACK_CUT_OFF) != 0);
+    const struct handover_owners o = handover_owners(core, h);
+
+    return o.mine > 0 && o.targets == 0 && (state_is_heard(core) || (core->planted_bugs & CLUSTER_BUG_TAKE_BACK_CUT_OFF) != 0);
 }
 
 uint64_t handover_above(const struct handover_owners *o)

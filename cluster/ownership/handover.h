@@ -69,7 +69,7 @@ enum handover_verdict {
     HANDOVER_CLAIMED,     /* the target has them */
     HANDOVER_NOT_CLAIMED, /* and it will not */
     HANDOVER_UNKNOWN,     /* writes wait on */
-    HANDOVER_TAKE_BACK,   /* the target stays away, and nobody heard of a claim: claim them above handover_above(), if they are mine */
+    HANDOVER_TAKE_BACK,   /* the target stays away, and nobody heard of a claim: take back those that are mine, above handover_above() */
 };
 
 /*

@@ -167,7 +167,7 @@ static bool may_take_back(void *context, struct cluster *core)
 /* The target stays away: with a greater epoch than its claim can have, if it made one, the slots are this node's. */
 static bool take_back(struct depart *d, uint64_t above, msec_t *asked_ms)
 {
-    const struct cluster_event event = {.type = CLUSTER_EVENT_CLAIM, .slots = d->v->slots, .slot_count = d->v->slot_count,
+    const struct cluster_event event = {.type = CLUSTER_EVENT_TAKE_BACK, .slots = d->v->slots, .slot_count = d->v->slot_count,
                                         .epoch_above = above};
 
     if (!move_reserved(d->m, above, asked_ms))

@@ -158,6 +158,8 @@ RUNS = [
     Run("a replaced master does not help a minority to fail healthy masters when a partition ends", "--moving --seed 9103"),
     Run("an UPDATE does not take back a slot that two masters have just exchanged", "--regions --seed 100421"),
     Run("a replica does not assign slots to a master that has become a standby node", "--regions --seed 100012"),
+    Run("a source takes back the empty slots that its target's successor has not claimed", "--moving --seed 103905"),
+    Run("a voter re-elects no master in the epoch that it has just taken itself", "--seed 100249"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),

@@ -131,9 +131,10 @@ static void freeze(struct jobs *j, const struct job *v, bool frozen)
 
 static void depart_end(struct jobs *j, struct job *v, bool moved)
 {
+    const struct cluster_event staying = {.type = CLUSTER_EVENT_STAYING, .slots = v->slots, .slot_count = v->count};
+
     tell(j, v, moved ? "moved" : "given up by the source");
-    if (!moved && !world_event(j->checker->world, v->from, &(struct cluster_event){
-                                   .type = CLUSTER_EVENT_STAYING, .slots = v->slots, .slot_count = v->count}))
+    if (!moved && v->step >= JOB_FINISH && !world_event(j->checker->world, v->from, &staying))
         return; /* it crashed, and the job with it */
     freeze(j, v, false);
     v->departs = false;
@@ -192,7 +193,7 @@ static void find_out(struct jobs *j, struct job *v)
             return;
         j->taken_back++;
         tell(j, v, "taken back");
-        if (world_event(j->checker->world, v->from, &(struct cluster_event){.type = CLUSTER_EVENT_CLAIM, .slots = v->slots,
+        if (world_event(j->checker->world, v->from, &(struct cluster_event){.type = CLUSTER_EVENT_TAKE_BACK, .slots = v->slots,
                                                                             .slot_count = v->count, .epoch_above = v->above}))
             depart_end(j, v, false);
     } else if (now_of(j) >= v->next_query) {
