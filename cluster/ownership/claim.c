@@ -6,7 +6,7 @@
  *
  * (1) An answer counts if its PING left after the claim, on the same link, where answers come in order.
  * (2) Who answers has the claim in its nodes.conf before the answer leaves.
- * (3) Who voted for a replica of the source, and does not know that it lost, does not agree (ballot.h).
+ * (3) Who voted for a replica of the source, and does not know the outcome, does not agree (ballot.h).
  */
 #include "cluster/ownership/claim.h"
 
@@ -16,12 +16,23 @@
 #include "cluster/model/slots.h"
 #include "cluster/ownership/epoch.h"
 
+/* The greatest epoch by which the owner, or a replica that this node has voted for, may claim the slots that the owner has here. */
+static uint64_t contested_epoch(const struct cluster *c, const struct node *owner)
+{
+    const uint64_t voted = ballot_epoch_of(c, owner);
+
+    for (size_t i = 0; i < c->node_count && voted > owner->config_epoch; i++)
+        if (node_is_voter(c->nodes[i]) && node_same_shard(c->nodes[i], owner) && c->nodes[i]->config_epoch >= voted)
+            return owner->config_epoch; /* the winner's claim has arrived, and has left these slots out */
+    return voted;
+}
+
 bool claim_yields(const struct cluster *c, const struct node *n, slot_t slot, uint64_t basis)
 {
     const struct node *owner = c->owner[slot];
 
     /* A replica that takes over from a target goes on with its claim, and takes the other slots of its master too. */
-    return owner != NULL && owner != n && !node_same_shard(owner, n) && ballot_epoch_of(c, owner) > basis;
+    return owner != NULL && owner != n && !node_same_shard(owner, n) && contested_epoch(c, owner) > basis;
 }
 
 bool claim_gives_way(const struct cluster *c, slot_t slot, const struct node *n, uint64_t epoch)

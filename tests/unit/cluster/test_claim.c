@@ -155,6 +155,24 @@ START_TEST(claim__is_refused_by_who_voted_for_a_replica_of_the_source)
 }
 END_TEST
 
+START_TEST(claim__is_accepted_once_the_elected_replica_has_left_the_slot_out)
+{
+    struct town t;
+
+    scene_open_town(&t);
+    memcpy(lab_node(&t.l, t.r)->shard_id, lab_node(&t.l, t.c)->shard_id, CLUSTER_ID_SIZE);
+    lab_say_fail(&t.l, t.d, t.c);
+    t.r->current_epoch = 4;
+    lab_say(&t.l, t.r, CODEC_AUTH_REQUEST);
+    ck_assert_uint_eq(judged(&t), CODEC_MFLAG_REFUSED);
+    bit_clear(t.c->slots, 5001); /* the candidate has heard of the claim meanwhile */
+    scene_wins(&t.l, t.r, 4);
+    ck_assert_uint_eq(judged(&t), 0);
+    ck_assert_ptr_eq(t.l.core->owner[5001], lab_node(&t.l, t.d));
+    lab_close(&t.l);
+}
+END_TEST
+
 START_TEST(claim__its_epoch_is_below_what_a_majority_has_seen)
 {
     struct town t;
@@ -370,6 +388,7 @@ int main(void)
     tcase_add_test(tests, claim__of_an_offered_slot_is_not_overtaken_by_a_collision_of_epochs);
     tcase_add_test(tests, claim__is_durable_at_who_agrees_before_the_answer_leaves);
     tcase_add_test(tests, claim__is_refused_by_who_voted_for_a_replica_of_the_source);
+    tcase_add_test(tests, claim__is_accepted_once_the_elected_replica_has_left_the_slot_out);
     tcase_add_test(tests, claim__its_epoch_is_below_what_a_majority_has_seen);
     tcase_add_test(tests, claim__a_message_from_before_it_frees_no_slot);
     tcase_add_test(tests, claim__of_what_the_master_had_given_up_yields_to_anybody_who_has_it);
