@@ -64,8 +64,10 @@ static bool may_take(const struct cluster *c, slot_t slot, const struct claim *c
 {
     const struct node *owner = c->owner[slot];
 
-    if (owner == NULL || slots_unclaimed(c, slot))
+    if (owner == NULL)
         return true;
+    if (slots_unclaimed(c, slot)) /* but not by the master whom the owner has replaced, and whose keys are older */
+        return !node_same_shard(owner, claim->s) || owner->config_epoch <= claim->epoch;
     if (is_open(claim, slot) && claim_yields(c, claim->s, slot, claim->open->basis))
         return false;
     if (owner->config_epoch < claim->epoch)

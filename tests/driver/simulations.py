@@ -160,6 +160,8 @@ RUNS = [
     Run("a replica does not assign slots to a master that has become a standby node", "--regions --seed 100012"),
     Run("a source takes back the empty slots that its target's successor has not claimed", "--moving --seed 103905"),
     Run("a voter re-elects no master in the epoch that it has just taken itself", "--seed 100249"),
+    Run("a claim is settled if the source's successor has left the slot to it", "--regions --seed 200811"),
+    Run("a replaced master does not get back a slot that its successor has given away", "--moving --seed 213455"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),

@@ -72,6 +72,24 @@ START_TEST(update_rule__an_epoch_is_taken_only_with_its_slots)
 }
 END_TEST
 
+START_TEST(update_rule__a_slot_that_was_given_up_does_not_go_to_a_replaced_master)
+{
+    struct town t;
+
+    scene_open_town(&t);
+    memcpy(lab_node(&t.l, t.r)->shard_id, lab_node(&t.l, t.c)->shard_id, CLUSTER_ID_SIZE);
+    scene_wins(&t.l, t.r, 4);
+    bit_clear(t.r->slots, 5001);
+    lab_say(&t.l, t.r, CODEC_PING);
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert_ptr_eq(t.l.core->owner[5001], lab_node(&t.l, t.r));
+    bit_set(t.d->slots, 5001);
+    lab_say(&t.l, t.d, CODEC_PING); /* a master of another shard gets it by any epoch */
+    ck_assert_ptr_eq(t.l.core->owner[5001], lab_node(&t.l, t.d));
+    lab_close(&t.l);
+}
+END_TEST
+
 START_TEST(update_rule__a_sender_with_an_old_claim_is_told_by_update)
 {
     struct lab l;
@@ -391,6 +409,7 @@ int main(void)
     tcase_add_test(tests, update_rule__a_greater_epoch_takes_a_slot_and_an_equal_one_does_not);
     tcase_add_test(tests, update_rule__the_source_of_a_move_yields_to_its_target_at_an_equal_epoch);
     tcase_add_test(tests, update_rule__an_epoch_is_taken_only_with_its_slots);
+    tcase_add_test(tests, update_rule__a_slot_that_was_given_up_does_not_go_to_a_replaced_master);
     tcase_add_test(tests, update_rule__a_sender_with_an_old_claim_is_told_by_update);
     tcase_add_test(tests, update_rule__a_slot_whose_owner_stopped_claiming_goes_to_any_claimer);
     tcase_add_test(tests, update_rule__a_mark_is_forgotten_when_the_owner_claims_again);
