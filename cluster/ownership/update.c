@@ -118,8 +118,9 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         claim->beaten |= owner == c->myself && state_is_heard(c);
         return;
     }
-    /* Of an open claim nothing was served: a source that goes beyond it has taken the slots back, or is asked again. */
-    if (owner == c->myself && c->imported[slot] == claim->s && !bit_get(c->claimed, slot)) {
+    /* Of an open claim nothing was served: a source that goes beyond it has taken the slots back, or is asked again.
+     * A source to which the ledger offers the slot again makes a new claim. */
+    if (owner == c->myself && c->imported[slot] == claim->s && !bit_get(c->claimed, slot) && !ledger_offers(c, slot, claim->s)) {
         claim->beaten = true;
         return;
     }
