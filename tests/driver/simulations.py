@@ -162,11 +162,13 @@ RUNS = [
     Run("a voter re-elects no master in the epoch that it has just taken itself", "--seed 100249"),
     Run("a claim is settled if the source's successor has left the slot to it", "--regions --seed 200811"),
     Run("a replaced master does not get back a slot that its successor has given away", "--moving --seed 213455"),
+    Run("two synchronous shards that pass a slot back at once do not outbid each other's epochs", "--regions --sync --seed 300369"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),
     Run("a replica migration that is due is not blamed on the link between the regions", "--regions --sync --seed 100181"),
     Run("witnesses may forget a record when they adopt a promotion before its master does", "--regions --sync --seed 100466"),
+    Run("a group whose complete copies were all destroyed is not rescued from an outdated one", "--group --seed 300015"),
     Run("a winner whose stall was undetected is replaced in turn", "--sync --sick --seed 130523"),
     Run("a record that is lost with a sick shard's only member does not count as a copy", "--sync --sick --seed 133425"),
     Run("a record that is lost with a shard's only member does not count as a copy", "--sync --seed 500000472"),

@@ -359,11 +359,20 @@ static void lose_one_more(struct scene *scene)
     wait_for(scene, "the death of one node", all_serve);
 }
 
+static bool has_complete_copy(const struct scene *scene)
+{
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (journal_contains(&scene->servers[i].log, &scene->oracle.shards[0].shown))
+            return true;
+    return false;
+}
+
 /* A group must recover as long as one member is left, and before its nodes agree on the list. */
 static void recover_group(struct scene *scene)
 {
     run_for(scene, 2 * scene->node_timeout_ms); /* records that are still on their way decide whether it needs a reset */
-    scene->faults.doomed = !grouping_rescue(scene) && (scene->faults.doomed || !scene->oracle.shards[0].guaranteed);
+    if (!scene->faults.doomed || has_complete_copy(scene)) /* else only an outdated record can name a member that still exists */
+        scene->faults.doomed = !grouping_rescue(scene) && (scene->faults.doomed || !scene->oracle.shards[0].guaranteed);
     if (!scene->faults.doomed && !scene->grouping.hasty)
         wait_for(scene, "the last fault, with differing lists", grouping_serves);
     grouping_unify_lists(scene);
