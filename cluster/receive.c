@@ -77,7 +77,7 @@ static void apply_header(struct cluster *c, struct incoming *in)
     epoch_hear(c, in->h.current_epoch);
     if (in->h.master[0] != '\0') /* a replica's header carries its master's epoch, which the master tells by itself */
         return;
-    /* An epoch is taken only with its slots. Beside older ones, an UPDATE from here would take back slots that the master has given away. */
+    /* An epoch is taken only with its slots. Otherwise an UPDATE from here would take back slots that the master has given away. */
     if (is_ping_like(in->h.type) && in->h.config_epoch > n->config_epoch)
         node_set_config_epoch(c, n, in->h.config_epoch);
     epoch_hear(c, in->h.config_epoch);

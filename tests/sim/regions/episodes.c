@@ -15,7 +15,7 @@ enum {
     SWITCHOVER_MS = 2000,
     PROMOTION_MS = 5000,
     SETTLE_MS = 60000,
-    QUIET_MS = 3000, /* longer than any message is delayed */
+    QUIET_MS = 3000,     /* longer than any message is delayed */
     MIGRATION_MS = 6000, /* after which a replica has moved to a master that has none */
     PROMOTION_TRIES = 4,
     EPOCH_LEAP = 1000,

@@ -370,7 +370,7 @@ static bool has_complete_copy(const struct scene *scene)
 /* A group must recover as long as one member is left, and before its nodes agree on the list. */
 static void recover_group(struct scene *scene)
 {
-    run_for(scene, 2 * scene->node_timeout_ms); /* records that are still on their way decide whether it needs a reset */
+    run_for(scene, 2 * scene->node_timeout_ms);            /* records that are still on their way decide whether it needs a reset */
     if (!scene->faults.doomed || has_complete_copy(scene)) /* else only an outdated record can name a member that still exists */
         scene->faults.doomed = !grouping_rescue(scene) && (scene->faults.doomed || !scene->oracle.shards[0].guaranteed);
     if (!scene->faults.doomed && !scene->grouping.hasty)
