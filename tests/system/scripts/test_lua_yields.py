@@ -139,6 +139,15 @@ def _() -> None:
                                                      b"user_script:1: stack overflow", f"at the depth {depth}")
 
 
+def resident_stack_kb(server: Server) -> list[int]:
+    """A thread's stack follows its guard page. The heap may have mappings of the same size."""
+    stack_kb = max(resource.getrlimit(resource.RLIMIT_STACK)[0] >> 10, 16384)
+    with open(f"/proc/{server.pid}/smaps", encoding="ascii", errors="replace") as smaps:
+        mappings = re.findall(r"^\w+-\w+ (\S+) .*\nSize: +(\d+) kB\n(?:.*\n)*?Rss: +(\d+) kB", smaps.read(), re.MULTILINE)
+    return [int(resident) for (access, guard_kb, _), (_, size_kb, resident) in zip(mappings, mappings[1:])
+            if access == "---p" and int(guard_kb) <= 64 and int(size_kb) == stack_kb]
+
+
 @test("the memory of deep calls is released after the script")
 def _() -> None:
     wide = "local function f(n) local " + ", ".join(f"v{i}" for i in range(100)) + " return n > 0 and f(n - 1) or 1 end return f(30000)"
@@ -146,10 +155,8 @@ def _() -> None:
         equal(c.must("EVAL", wide, 0), 1)
         true(int(s.info("memory")["used_memory_lua"]) < 40 << 20, "an interpreter keeps its stack")
         c.must("EVAL", "local function f() pcall(f) end f()", 0)
-        stack_kb = max(resource.getrlimit(resource.RLIMIT_STACK)[0] >> 10, 16384)
-        with open(f"/proc/{s.pid}/smaps", encoding="ascii", errors="replace") as smaps:
-            stacks = re.findall(rf"^Size: +{stack_kb} kB\n(?:.*\n)*?Rss: +(\d+) kB", smaps.read(), re.MULTILINE)
-        true(max(map(int, stacks)) < 5000, f"the resident kilobytes of the threads' stacks are {stacks}")
+        stacks = resident_stack_kb(s)
+        true(500 < max(stacks) < 5000, f"the resident kilobytes of the threads' stacks are {stacks}")
 
 
 @test("a library that nests calls as deeply as it may while it loads is there after a restart")
