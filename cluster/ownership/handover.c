@@ -79,10 +79,10 @@ enum handover_problem handover_may_arrive(const struct cluster *core, const stru
     return problem;
 }
 
-/* By a failover by command: whom this node has voted for leads here by that vote's epoch, which no claim may beat. */
-static bool is_being_replaced(const struct cluster *core)
+/* Whether this node has voted for a replica of the master, which may now lead that shard by the vote's epoch. */
+static bool is_being_replaced(const struct cluster *core, const struct node *master)
 {
-    return ballot_epoch_of(core, core->myself) != core->myself->config_epoch;
+    return ballot_epoch_of(core, master) != master->config_epoch;
 }
 
 bool handover_is_starting(const struct cluster *core)
@@ -94,11 +94,11 @@ bool handover_may_claim(const struct cluster *core, const struct handover *h, ui
 {
     const struct node *source = node_find(core, h->source);
 
-    if (source != NULL && epoch_is_of_later_block(source->config_epoch, source_epoch))
+    if (source != NULL && (epoch_is_of_later_block(source->config_epoch, source_epoch) || is_being_replaced(core, source)))
         return false;
     if (!node_is_master(core->myself) || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_CLAIM_CUT_OFF) == 0))
         return false;
-    if (core->myself->open_count > 0 || is_being_replaced(core) || handover_is_starting(core))
+    if (core->myself->open_count > 0 || is_being_replaced(core, core->myself) || handover_is_starting(core))
         return false;
     for (size_t i = 0; i < h->slot_count; i++)
         if ((!is(core->owner[h->slots[i]], h->source) && (core->planted_bugs & CLUSTER_BUG_CLAIM_OF_OTHERS) == 0) ||
@@ -119,7 +119,7 @@ bool handover_reserved(const struct cluster *core, uint64_t above)
 
 bool handover_may_finish(const struct cluster *core, const struct handover *h)
 {
-    return handover_owners(core, h).mine == h->slot_count && !is_being_replaced(core);
+    return handover_owners(core, h).mine == h->slot_count && !is_being_replaced(core, core->myself);
 }
 
 bool handover_claimed(const struct cluster *core, const struct handover *h)

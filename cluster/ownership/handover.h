@@ -45,6 +45,7 @@ bool handover_is_starting(const struct cluster *core);
  * May they be claimed now? Only while they are the source's and marked as arriving, and only by a master that a majority has heard lately:
  * the others' claim would win over writes that were taken here meanwhile. Nor while a vote of this node's own may make another one the
  * owner of what is here: a claim's epoch would win over it. Nor if the source may have taken them back since FINISH named source_epoch.
+ * Nor if this node has voted to replace the source: it counts itself in the majority that settles the claim (claim.c, rule 3).
  */
 bool handover_may_claim(const struct cluster *core, const struct handover *h, uint64_t source_epoch);
 

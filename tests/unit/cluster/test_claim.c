@@ -270,6 +270,22 @@ START_TEST(claim__is_not_made_by_who_has_voted_for_its_own_replica)
 END_TEST
 
 /* On the other side of the cut the source's replica may be elected. The simulator does not see it: such a claim yields. */
+START_TEST(claim__is_not_made_by_who_has_voted_for_a_replica_of_the_source)
+{
+    struct town t;
+    const struct handover job = open_arrival(&t);
+
+    lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
+    ck_assert(handover_may_claim(t.l.core, &job, 2));
+    t.r->mflags |= CODEC_MFLAG_FORCE_ACK;
+    t.r->current_epoch = t.l.core->current_epoch + 1;
+    lab_say(&t.l, t.r, CODEC_AUTH_REQUEST);
+    ck_assert_ptr_nonnull(lab_sent(&t.l, CODEC_AUTH_ACK, 0));
+    ck_assert(!handover_may_claim(t.l.core, &job, 2));
+    lab_close(&t.l);
+}
+END_TEST
+
 START_TEST(claim__is_not_made_by_who_is_not_heard_by_a_majority)
 {
     struct town t;
@@ -394,6 +410,7 @@ int main(void)
     tcase_add_test(tests, claim__of_what_the_master_had_given_up_yields_to_anybody_who_has_it);
     tcase_add_test(tests, claim__of_what_the_master_had_given_up_is_not_made_by_a_takeover);
     tcase_add_test(tests, claim__is_not_made_by_who_has_voted_for_its_own_replica);
+    tcase_add_test(tests, claim__is_not_made_by_who_has_voted_for_a_replica_of_the_source);
     tcase_add_test(tests, claim__is_not_made_by_who_is_not_heard_by_a_majority);
     tcase_add_test(tests, claim__goes_back_to_a_source_that_was_never_heard_without_the_slots);
     tcase_add_test(tests, claim__is_not_made_after_the_source_has_taken_the_slots_back);
