@@ -163,14 +163,13 @@ static enum err next_line(struct load *l, struct slice *line)
 
 static enum err read_mark(struct repl_wire *w, struct slice length, struct buf *message)
 {
+    struct slice bytes;
     uint64_t size;
 
     if (!num_parse_u64(length, &size) || size > SLOT_MARK_BYTES_MAX)
         return err_set(ERR_PROTOCOL, "the master's slot mark has an invalid length");
-    while (w->in.size - w->in_at < size)
-        TRY(repl_wire_fill(w));
-    buf_append(message, w->in.data + w->in_at, size);
-    w->in_at += size;
+    TRY(repl_wire_take(w, size, &bytes));
+    buf_append_slice(message, bytes);
     return OK;
 }
 

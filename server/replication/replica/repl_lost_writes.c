@@ -45,10 +45,8 @@ enum err repl_ask_info(struct repl_wire *w, const char *section, struct slice *o
         size > INFO_BYTES_MAX)
         return err_set(ERR_PROTOCOL, "INFO: the primary answered '%.*s'", (int)(line.size < 100 ? line.size : 100),
                        (const char *)line.data);
-    while (w->in.size - w->in_at < (size_t)size + 2)
-        TRY(repl_wire_fill(w));
-    *out = slice_of(w->in.data + w->in_at, (size_t)size);
-    w->in_at += (size_t)size + 2;
+    TRY(repl_wire_take(w, (size_t)size + 2, out));
+    out->size -= 2; /* the line end */
     return OK;
 }
 

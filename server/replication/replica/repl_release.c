@@ -107,15 +107,14 @@ enum err repl_release_command(struct repl_wire *w, struct repl_acks *acks, struc
 enum err repl_release_read(struct repl_wire *w, struct slice length, struct holdings *out)
 {
     struct holdings held;
+    struct slice text;
     uint64_t size;
 
     if (!num_parse_u64(length, &size) || size > HOLDINGS_TEXT_MAX)
         return err_set(ERR_PROTOCOL, "the master's list of slots has an invalid length");
-    while (w->in.size - w->in_at < size)
-        TRY(repl_wire_fill(w));
-    if (!holdings_parse(slice_of(w->in.data + w->in_at, size), out))
+    TRY(repl_wire_take(w, size, &text));
+    if (!holdings_parse(text, out))
         return err_set(ERR_PROTOCOL, "the master's list of slots is malformed, or of a later version");
-    w->in_at += size;
     if (!node_has_bus(w->repl->node))
         memset(out, 0, sizeof *out);
     repl_holdings_get(w->repl, &held);

@@ -66,11 +66,8 @@ enum err repl_users_ask(struct repl_wire *w)
     TRY(e);
     if (!slice_skip(&line, "$") || !num_parse_u64(line, &size) || size > MESSAGE_BYTES_MAX)
         return err_set(ERR_PROTOCOL, "the master did not send the group's users");
-    while (w->in.size - w->in_at < size + 2)
-        TRY(repl_wire_fill(w));
-    e = acl_group_follow(node_acl(w->repl->node), slice_of(w->in.data + w->in_at, size));
-    w->in_at += size + 2;
-    return e;
+    TRY(repl_wire_take(w, size + 2, &line)); /* with the line end */
+    return acl_group_follow(node_acl(w->repl->node), slice_of(line.data, size));
 }
 
 enum err repl_users_answer(struct call *c)

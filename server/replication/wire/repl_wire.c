@@ -111,6 +111,15 @@ enum err repl_wire_line(struct repl_wire *w, struct slice *line)
     return OK;
 }
 
+enum err repl_wire_take(struct repl_wire *w, size_t size, struct slice *bytes)
+{
+    while (w->in.size - w->in_at < size)
+        TRY(repl_wire_fill(w));
+    *bytes = slice_of(w->in.data + w->in_at, size);
+    w->in_at += size;
+    return OK;
+}
+
 enum err repl_wire_ask(struct repl_wire *w, struct buf *request, struct slice *line)
 {
     enum err e = repl_wire_send(w, buf_slice(request));

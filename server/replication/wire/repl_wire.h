@@ -43,6 +43,8 @@ enum err repl_wire_fill_until(struct repl_wire *w, msec_t until_ms) WARN_UNUSED;
 enum err repl_wire_send(struct repl_wire *w, struct slice bytes) WARN_UNUSED;
 /* Takes one line without its end, borrowed until the next fill. ERR_PROTOCOL: it is longer than a page. */
 enum err repl_wire_line(struct repl_wire *w, struct slice *line) WARN_UNUSED;
+/* Takes that many bytes, borrowed until the next fill. The caller has checked the size against its limit. */
+enum err repl_wire_take(struct repl_wire *w, size_t size, struct slice *bytes) WARN_UNUSED;
 /* Sends and empties `request`, and takes the next line that is not empty. */
 enum err repl_wire_ask(struct repl_wire *w, struct buf *request, struct slice *line) WARN_UNUSED;
 
