@@ -567,7 +567,7 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
     voter = node_is_voter(c->myself);
     handle(c, event);
     if (!voter && node_is_voter(c->myself) &&
-        (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM || event->type == CLUSTER_EVENT_TAKE_BACK))
+        (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM))
         state_begin_lease(c);
     self_check_run(c, event->type);
     region_run(c, event->type);
