@@ -106,21 +106,29 @@ START_TEST(claim__yields_to_who_was_elected_instead_of_the_source_though_by_a_sm
 }
 END_TEST
 
-/* What the core says to its claim, as a PING of d that takes slot 5001 of c by epoch 8. */
-static unsigned judged(struct town *t)
+/* A PING of d with an open claim of the slot. */
+static void hear_open_claim(struct town *t, slot_t slot, uint64_t epoch, uint64_t basis)
 {
     struct codec_header head;
     uint8_t open[CODEC_SLOTS_SIZE] = {0};
     struct buf b = {0};
 
-    bit_set(open, 5001);
-    bit_set(t->d->slots, 5001);
-    t->d->config_epoch = t->d->current_epoch = 8;
+    bit_set(open, slot);
+    bit_set(t->d->slots, slot);
+    t->d->config_epoch = t->d->current_epoch = epoch;
     head = lab_header(t->d, CODEC_PING);
     codec_write_header(&b, &head);
-    codec_write_extension_claim(&b, 2, open);
+    codec_write_extension_claim(&b, basis, open);
     codec_finish(&b, 0, 1);
     lab_deliver(&t->l, t->d->in, &b);
+}
+
+/* What the core says when d takes slot 5001 of c by epoch 8. */
+static unsigned judged(struct town *t)
+{
+    struct codec_header head;
+
+    hear_open_claim(t, 5001, 8, 2);
     ck_assert_ptr_nonnull(lab_sent(&t->l, CODEC_PONG, 0));
     codec_read_header(lab_sent(&t->l, CODEC_PONG, 0)->bytes, &head);
     return head.mflags & CODEC_MFLAG_REFUSED;
@@ -363,9 +371,6 @@ START_TEST(claim__of_an_offered_slot_is_not_overtaken_by_a_collision_of_epochs)
 {
     static const slot_t offered = 100;
     struct town t;
-    struct codec_header head;
-    uint8_t open[CODEC_SLOTS_SIZE] = {0};
-    struct buf ping = {0};
     uint64_t basis;
 
     scene_open_town(&t);
@@ -375,14 +380,7 @@ START_TEST(claim__of_an_offered_slot_is_not_overtaken_by_a_collision_of_epochs)
                                            .slot_count = 1});
     claim(&t);
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
-    t.d->current_epoch = t.d->config_epoch = t.l.core->myself->config_epoch;
-    bit_set(t.d->slots, offered);
-    bit_set(open, offered);
-    head = lab_header(t.d, CODEC_PING);
-    codec_write_header(&ping, &head);
-    codec_write_extension_claim(&ping, basis, open);
-    codec_finish(&ping, 0, 1);
-    lab_deliver(&t.l, t.d->in, &ping);
+    hear_open_claim(&t, offered, t.l.core->myself->config_epoch, basis);
     ck_assert_ptr_eq(t.l.core->owner[offered], t.l.core->myself);
     ck_assert_uint_eq(t.l.core->myself->config_epoch, t.d->config_epoch);
 
