@@ -121,6 +121,11 @@ static bool is_new(struct cluster *c)
     return c->now < c->failover->new_until;
 }
 
+bool state_is_starting(const struct cluster *c)
+{
+    return node_is_voter(c->myself) && !c->ok && c->now < c->failover->ok_from;
+}
+
 bool state_is_heard(const struct cluster *c)
 {
     return !in_minority(c) && (c->failover->minority_time == 0 || c->now - c->failover->minority_time >= rejoin_ms(c));

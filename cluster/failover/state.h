@@ -9,6 +9,9 @@
 /* Recomputes it; true if it changed. */
 bool state_update(struct cluster *c);
 
+/* A master with slots that is in the delay after its start. It may not have heard yet that it was replaced. */
+bool state_is_starting(const struct cluster *c);
+
 /* A majority of the masters hears this node, and not just since a moment ago: what they decided without it has been told. */
 bool state_is_heard(const struct cluster *c);
 

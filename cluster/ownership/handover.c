@@ -87,7 +87,7 @@ static bool is_being_replaced(const struct cluster *core, const struct node *mas
 
 bool handover_is_starting(const struct cluster *core)
 {
-    return node_is_voter(core->myself) && !core->ok && core->now < core->failover->ok_from;
+    return state_is_starting(core);
 }
 
 bool handover_may_claim(const struct cluster *core, const struct handover *h, uint64_t source_epoch)

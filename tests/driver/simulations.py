@@ -164,6 +164,7 @@ RUNS = [
     Run("a replaced master does not get back a slot that its successor has given away", "--moving --seed 213455"),
     Run("two synchronous shards that pass a slot back at once do not outbid each other's epochs", "--regions --sync --seed 300369"),
     Run("a target that has voted for the source's replica does not claim the slots", "--moving --seed 212030"),
+    Run("a replaced master that has just started resolves no collision of epochs", "--moving --seed 401795"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),
