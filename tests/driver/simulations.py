@@ -56,7 +56,7 @@ FIRST_SEEDS = {("--sync", "ack_any_term"): 572, ("--sync", "no_lease"): 389, ("-
                ("--last-copy", 2): 161, ("--moving", 4096): 1553, ("--regions", "old_generation_counts"): 4,
                ("--regions", "standby_stands"): 5, ("--regions", "surplus_kept"): 3, ("--regions", "oldest_copy"): 4,
                ("--regions", "no_wait"): 3, ("--regions", "no_refetch"): 11, ("--regions --group", "no_catch_up"): 3,
-               ("--regions --group", "promise_forgotten"): 25}
+               ("--regions --group", "promise_forgotten"): 25, ("--moving", 1024): 1649}
 
 
 class Mode(NamedTuple):
