@@ -442,7 +442,6 @@ static void handle(struct cluster *c, const struct cluster_event *event)
             slots_set_departing(c, event->slots[i], event->type == CLUSTER_EVENT_DEPARTING);
         if (event->type == CLUSTER_EVENT_DEPARTING)
             update_offered(c, node_find_slice(c, event->bytes), event->slots, event->slot_count);
-        holder_on_offer(c, event->slots, event->slot_count);
         break;
     case CLUSTER_EVENT_LEDGER:
         ledger_on_event(c, event->ledger);

@@ -218,8 +218,11 @@ static void set_config_epoch(struct cluster *c, struct words w)
 
 static void bump_epoch(struct cluster *c)
 {
-    bool bumped = node_is_master(c->myself) && epoch_bump(c);
+    bool bumped;
 
+    if (command_refuse_new_epoch(c))
+        return;
+    bumped = node_is_master(c->myself) && epoch_bump(c);
     c->reply.type = CLUSTER_REPLY_STATUS;
     c->reply.text = action_text(c, "%s %llu", bumped ? "BUMPED" : "STILL",
                                 (unsigned long long)node_effective_epoch(c->myself));

@@ -3,6 +3,7 @@
  */
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/ownership/epoch.h"
 #include "cluster/step_priv.h"
 
 #include <stdarg.h>
@@ -23,6 +24,15 @@ void command_error(struct cluster *c, const char *format, ...)
     va_end(args);
     c->reply.type = CLUSTER_REPLY_ERROR;
     c->reply.text = action_text(c, "ERR %s", text);
+}
+
+bool command_refuse_new_epoch(struct cluster *c)
+{
+    if (!epoch_is_held(c))
+        return false;
+    c->reply = (struct cluster_reply){.type = CLUSTER_REPLY_ERROR, .is_early = true,
+                                      .text = "TRYAGAIN This node cannot take a new epoch until the target of its migration has answered"};
+    return true;
 }
 
 void command_wrong_arity(struct cluster *c, const char *name)

@@ -213,7 +213,7 @@ static void set_node(struct cluster *c, slot_t slot, struct slice id)
         command_error(c, "Can't assign hashslot %u to a different node while I still hold keys for this hash slot.", slot);
         return;
     }
-    if (n == me && refuse_dropping(c, slot))
+    if (n == me && (refuse_dropping(c, slot) || (c->importing[slot] != NULL && command_refuse_new_epoch(c))))
         return;
     if (!has_keys)
         slots_set_migrating(c, slot, NULL);

@@ -261,8 +261,7 @@ static void receive_ping(struct cluster *c, struct incoming *in)
             pace_on_new_voter(c, in->sender);
     }
     diagnosis_on_note(c, in->sender, &in->ext.health);
-    if (!update_awaits_claim(c, in->sender, in->h.config_epoch, in->h.slots))
-        epoch_resolve_collision(c, in->sender);
+    epoch_resolve_collision(c, in->sender);
     gossip_read(c, in->sender, &in->h, in->bytes);
     standby_learn_name(c, in->ext.standby_region);
     /* After a restart Cairn sends no extensions until it has heard this node. Its name must outlive that: it may be needed to find it. */

@@ -31,6 +31,8 @@ void command_wrong_arity(struct cluster *c, const char *name);
 
 /* Replies OK, and makes the command's changes durable before that reply leaves. */
 void command_done(struct cluster *c);
+/* Returns true, with an error that the driver may wait out, if this node must keep its config epoch for now (epoch_is_held). */
+bool command_refuse_new_epoch(struct cluster *c);
 
 /* Returns NULL, and replies with an error, if no node has this id. */
 struct node *command_known_node(struct cluster *c, struct slice id);

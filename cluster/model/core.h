@@ -71,6 +71,8 @@ struct cluster {
     unsigned dropping_count;
     uint8_t departing[SLOT_BYTES]; /* offered to the target of an atomic migration: update.c, rule 4 */
     unsigned departing_count;
+    uint8_t offered[SLOT_BYTES]; /* of departing: still this node's, and a running job awaits the answer. A restart forgets that */
+    unsigned offered_count;
     uint8_t claimed[SLOT_BYTES]; /* their owner has them by an open claim: claim.h */
 
     uint64_t current_epoch; /* durable before any message tells of it */

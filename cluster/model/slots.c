@@ -46,6 +46,7 @@ void slots_unassign(struct cluster *c, slot_t slot)
     slots_set_unclaimed(c, slot, false);
     slots_set_imported(c, slot, NULL);
     slots_close_claim(c, slot);
+    slots_set_offered(c, slot, false);
     bit_clear(n->own_slots, slot);
     c->voter_count -= --n->slot_count == 0;
     c->owner[slot] = NULL;
@@ -128,7 +129,8 @@ void slots_clear_marks(struct cluster *c)
         slots_set_importing(c, (slot_t)s, NULL);
     }
     memset(c->departing, 0, sizeof c->departing);
-    c->departing_count = 0;
+    memset(c->offered, 0, sizeof c->offered);
+    c->departing_count = c->offered_count = 0;
 }
 
 void slots_set_unclaimed(struct cluster *c, slot_t slot, bool unclaimed)
@@ -165,12 +167,19 @@ void slots_set_dropping(struct cluster *c, slot_t slot, bool dropping)
 
 void slots_set_departing(struct cluster *c, slot_t slot, bool departing)
 {
+    if (!departing)
+        slots_set_offered(c, slot, false);
     if (!slots_set_bit(c->departing, &c->departing_count, slot, departing))
         return;
     if (departing)
         cluster_changed_durable(c);
     else
         cluster_changed(c);
+}
+
+void slots_set_offered(struct cluster *c, slot_t slot, bool offered)
+{
+    (void)slots_set_bit(c->offered, &c->offered_count, slot, offered);
 }
 
 /* The first slot at or after s whose bit is `value`, or SLOTS. 64 bits at a time: byte order makes them one number. */

@@ -358,6 +358,7 @@ struct cluster_reply {
     enum cluster_reply_type type;
     int64_t integer;
     const char *text; /* STATUS, and ERROR with its code: "ERR Unknown node ..."; borrowed until the next step */
+    bool is_early;    /* of an ERROR: the command has changed nothing, and the driver may wait and repeat it */
 };
 
 struct cluster_actions {

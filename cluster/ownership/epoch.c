@@ -56,7 +56,7 @@ void epoch_resolve_collision(struct cluster *c, const struct node *other)
     if (node_is_standby(other) || node_is_standby(me)) /* a spare claims nothing */
         return;
     /* Who may have been replaced in the meantime must not go beyond the epoch of that election: it is to hear of it first. */
-    if ((node_is_voter(me) && !state_is_heard(c)) || state_is_starting(c))
+    if ((node_is_voter(me) && !state_is_heard(c)) || state_is_starting(c) || epoch_is_held(c))
         return;
     take_new(c);
     action_log(c, LOG_WARNING, "configEpoch collision with node %.40s. Updating my configEpoch to %llu", other->id,

@@ -15,6 +15,15 @@ void epoch_hear(struct cluster *c, uint64_t epoch);
 /* The greatest epoch known here: the current one and every node's config epoch. */
 uint64_t epoch_max(const struct cluster *c);
 
+/*
+ * Whether this node must keep its config epoch for now, because an offer of slots awaits its answer (docs/internals/cluster.md, C6). The
+ * target may have claimed and served them already, and a greater epoch here would take them back with their old keys.
+ */
+static inline bool epoch_is_held(const struct cluster *c)
+{
+    return c->offered_count > 0;
+}
+
 /* A master with our config epoch was heard: the smaller id takes a new one (docs/internals/cluster.md, E2). */
 void epoch_resolve_collision(struct cluster *c, const struct node *other);
 

@@ -85,9 +85,14 @@ static bool is_being_replaced(const struct cluster *core, const struct node *mas
     return ballot_epoch_of(core, master) != master->config_epoch;
 }
 
-bool handover_is_starting(const struct cluster *core)
+bool handover_is_early(const struct cluster *core)
 {
-    return state_is_starting(core);
+    return !handover_is_settled(core) || epoch_is_held(core) || state_is_starting(core);
+}
+
+bool handover_is_offering(const struct cluster *core)
+{
+    return epoch_is_held(core);
 }
 
 bool handover_may_claim(const struct cluster *core, const struct handover *h, uint64_t source_epoch)
@@ -98,7 +103,7 @@ bool handover_may_claim(const struct cluster *core, const struct handover *h, ui
         return false;
     if (!node_is_master(core->myself) || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_CLAIM_CUT_OFF) == 0))
         return false;
-    if (core->myself->open_count > 0 || is_being_replaced(core, core->myself) || handover_is_starting(core))
+    if (handover_is_early(core) || is_being_replaced(core, core->myself))
         return false;
     for (size_t i = 0; i < h->slot_count; i++)
         if ((!is(core->owner[h->slots[i]], h->source) && (core->planted_bugs & CLUSTER_BUG_CLAIM_OF_OTHERS) == 0) ||
@@ -127,6 +132,11 @@ bool handover_claimed(const struct cluster *core, const struct handover *h)
     return handover_owners(core, h).mine > 0;
 }
 
+static bool is_overdue(const struct cluster *core, msec_t since)
+{
+    return core->now - since > UNHEARD_TIMEOUTS * core->config.node_timeout_ms;
+}
+
 enum handover_verdict handover_judge(const struct cluster *core, const struct handover *h, msec_t *since)
 {
     struct handover_owners o = handover_owners(core, h);
@@ -137,13 +147,15 @@ enum handover_verdict handover_judge(const struct cluster *core, const struct ha
         return HANDOVER_NOT_CLAIMED;
     if (*since == 0 || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_TAKE_BACK_CUT_OFF) == 0))
         *since = core->now;
-    return core->now - *since > UNHEARD_TIMEOUTS * core->config.node_timeout_ms ? HANDOVER_TAKE_BACK : HANDOVER_UNKNOWN;
+    return is_overdue(core, *since) ? HANDOVER_TAKE_BACK : HANDOVER_UNKNOWN;
 }
 
 bool handover_may_take_back(const struct cluster *core, const struct handover *h)
 {
     const struct handover_owners o = handover_owners(core, h);
 
+    if (core->offered_count > o.mine && !is_overdue(core, core->ownership->offered_at))
+        return false;
     return o.mine > 0 && o.targets == 0 && (state_is_heard(core) || (core->planted_bugs & CLUSTER_BUG_TAKE_BACK_CUT_OFF) != 0);
 }
 

@@ -38,8 +38,15 @@ enum handover_problem {
 /* May the slots begin to arrive? Not FINE: *slot is the one it is about, if it is about one. */
 enum handover_problem handover_may_arrive(const struct cluster *core, const struct handover *h, slot_t *slot);
 
-/* A master that has just started may not have heard yet that it was replaced. The epoch of a claim would give it its old slots back. */
-bool handover_is_starting(const struct cluster *core);
+/*
+ * Whether a claim has to wait, for one of three reasons. Another claim is still open. An offer of this node awaits its answer
+ * (epoch_is_held). Or this master has just started, and may not have heard yet that it was replaced: the epoch of a claim would give it
+ * its old slots back.
+ */
+bool handover_is_early(const struct cluster *core);
+
+/* Whether the second reason holds. Masters that move slots in a circle wait for each other then, until one withdraws its offer. */
+bool handover_is_offering(const struct cluster *core);
 
 /*
  * May they be claimed now? Only while they are the source's and marked as arriving, and only by a master that a majority has heard lately:
@@ -79,7 +86,7 @@ enum handover_verdict {
  */
 enum handover_verdict handover_judge(const struct cluster *core, const struct handover *h, msec_t *since);
 
-/* Still true when it is done? Behind handover_reserved. */
+/* Still true when it is done? Behind handover_reserved. The new epoch would take back the slots of all offers, so all must be overdue. */
 bool handover_may_take_back(const struct cluster *core, const struct handover *h);
 
 /* Greater than any epoch that a claim which was not heard of can have, and in a later block (epoch.h). */

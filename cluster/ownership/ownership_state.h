@@ -17,7 +17,7 @@ struct ownership_state {
     uint8_t arriving[SLOT_BYTES]; /* keys come by an atomic migration: arrival.h */
     unsigned arriving_count;
     uint64_t claim_number; /* of this node's last open claim */
-    uint64_t offer_epoch;  /* the least epoch of a claim that answers this node's last offer of slots; 0: none since the start */
+    msec_t offered_at;     /* when this node last offered slots */
     struct {               /* replica: the marks of its master: inherit.h */
         struct node *migrating[SLOTS], *importing[SLOTS];
         unsigned migrating_count, importing_count;

@@ -53,13 +53,6 @@ static bool is_open(const struct claim *claim, slot_t slot)
     return claim->open != NULL && claim->open->slots != NULL && bit_get(claim->open->slots, slot);
 }
 
-/* Whether a claim by s with that epoch may be the answer to this node's offer of the slot in an atomic migration. */
-static bool answers_offer(const struct cluster *c, slot_t slot, const struct node *s, uint64_t epoch)
-{
-    return c->owner[slot] == c->myself && bit_get(c->departing, slot) && !node_same_shard(s, c->myself) &&
-           c->ownership->offer_epoch != 0 && epoch >= c->ownership->offer_epoch;
-}
-
 static bool may_take(const struct cluster *c, slot_t slot, const struct claim *claim)
 {
     const struct node *owner = c->owner[slot];
@@ -76,8 +69,7 @@ static bool may_take(const struct cluster *c, slot_t slot, const struct claim *c
         return true;
     /* The target of our own migration took it with an epoch that we have too, bumped without consensus on both sides.
      * Yield before the collision rule gives us a greater epoch: that would take the slot back from where the keys are. */
-    if (owner == c->myself && owner->config_epoch == claim->epoch &&
-        (c->migrating[slot] == claim->s || answers_offer(c, slot, claim->s, claim->epoch)))
+    if (owner == c->myself && owner->config_epoch == claim->epoch && c->migrating[slot] == claim->s)
         return true;
     return (c->planted_bugs & CLUSTER_BUG_OLD_CLAIM_WINS) != 0;
 }
@@ -286,7 +278,7 @@ void update_claim(struct cluster *c, struct node *s, uint64_t epoch, const struc
                                    "are marked as importing. Run redis-cli --cluster fix", s->id, claim.kept);
     follow_marks(c, s);
     follow_slots(c, &claim);
-    if (claim.beaten) {
+    if (claim.beaten && !epoch_is_held(c)) { /* or else at the claimant's next message */
         epoch_bump_above(c, epoch);
         c->pong_all = true;
     }
@@ -301,18 +293,12 @@ void update_heard(struct cluster *c, const struct node *n, const uint8_t *slots)
 
 void update_offered(struct cluster *c, const struct node *target, const slot_t *slots, size_t count)
 {
-    c->ownership->offer_epoch = c->myself->config_epoch + 1;
-    for (size_t i = 0; i < count && target != NULL; i++)
+    c->ownership->offered_at = c->now;
+    for (size_t i = 0; i < count; i++) {
+        slots_set_offered(c, slots[i], c->owner[slots[i]] == c->myself);
         if (c->imported[slots[i]] == target)
             slots_set_imported(c, slots[i], NULL);
-}
-
-bool update_awaits_claim(const struct cluster *c, const struct node *s, uint64_t epoch, const uint8_t *slots)
-{
-    for (unsigned slot = 0; slot < SLOTS && c->departing_count > 0 && epoch == c->myself->config_epoch; slot++)
-        if (bit_get(slots, slot) && answers_offer(c, (slot_t)slot, s, epoch))
-            return true;
-    return false;
+    }
 }
 
 void update_correct_sender(struct cluster *c, struct node *sender, const struct node *claimant, uint64_t epoch,

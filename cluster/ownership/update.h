@@ -25,13 +25,6 @@ void update_heard(struct cluster *c, const struct node *n, const uint8_t *slots)
 void update_offered(struct cluster *c, const struct node *target, const slot_t *slots, size_t count);
 
 /*
- * Whether s claims, with this node's own epoch, a slot that is being offered from here and that update_claim has not given to it. Such a
- * claim is open, and will be settled or yield. A collision must not be resolved before then: the new epoch would take back a slot that
- * a majority may already have confirmed to s.
- */
-bool update_awaits_claim(const struct cluster *c, const struct node *s, uint64_t epoch, const uint8_t *slots);
-
-/*
  * The sender claims slots for `claimant` (itself, or its master) that others own here by an epoch greater than its own, or than the
  * basis of its open claim: tells it about the first such owner.
  */

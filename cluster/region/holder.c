@@ -39,8 +39,7 @@ struct holdings_state {
     /* On a master */
     msec_t marked_at; /* when a periodic mark was last due */
     uint64_t ledger_version;
-    uint8_t offered[SLOT_BYTES]; /* the departing slots of running moves. After a restart, a departing slot is served again */
-    bool masters_due;            /* slots have begun to leave, so the target's clock must overtake their stamp */
+    bool masters_due; /* slots have begun to leave, so the target's clock must overtake their stamp */
 
     /* On a standby node */
     bool is_reported;
@@ -144,8 +143,7 @@ static void survey(struct cluster *c, const struct holdings *last, struct holdin
     for (unsigned next = 0; slots_next_range(relevant, &next, &first, &end);)
         for (unsigned slot = first; slot <= end; slot++)
             survey_slot(c, ledger, (slot_t)slot, out);
-    slot_mask_keep(state_of(c)->offered, c->departing);
-    slot_mask_remove(out->served, state_of(c)->offered);
+    slot_mask_remove(out->served, c->offered); /* after a restart, a departing slot is served again */
     if (region_has_bug(c, HOLDER_BUG_EARLY_GAIN))
         slot_mask_add(out->served, c->ownership->arriving);
     if (region_has_bug(c, HOLDER_BUG_LATE_RELEASE))
@@ -387,12 +385,6 @@ void holder_on_event(struct cluster *c, const struct holdings_event *event)
     st->verdict = (struct holder_verdict){.wait = st->note.wait, .id = st->note.id};
 }
 
-void holder_on_offer(struct cluster *c, const slot_t *slots, size_t count)
-{
-    for (size_t i = 0; i < count && c->generation != 0; i++)
-        bit_set(state_of(c)->offered, slots[i]);
-}
-
 void holder_on_generation(struct cluster *c)
 {
     struct holdings_state *st = state_of(c);
@@ -416,8 +408,6 @@ void holder_run(struct cluster *c, enum cluster_event_type type)
     st->announcement_due |= st->is_reported && c->now - st->announced_at >= announce_ms(c);
     if (st->note.wait != RELEASE_NONE && st->verdict.verdict == RELEASE_WAIT && !c->region->pinned)
         decide(c, st);
-    if (!node_is_master(c->myself))
-        memset(st->offered, 0, SLOT_BYTES);
     if (node_is_standby(c->myself))
         update_readable(c, st);
 }

@@ -57,7 +57,6 @@ const struct holdings *holder_of(const struct cluster *c, const struct node *n);
 
 void holder_on_event(struct cluster *c, const struct holdings_event *event);
 void holder_on_message(struct cluster *c, struct node *sender, link_t link, struct slice bytes);
-void holder_on_offer(struct cluster *c, const slot_t *slots, size_t count); /* DEPARTING or STAYING */
 void holder_on_generation(struct cluster *c);
 void holder_run(struct cluster *c, enum cluster_event_type type);
 void holder_send(struct cluster *c);

@@ -130,7 +130,7 @@ static void delete_copies(struct cluster *c, slot_t slot)
     }
 }
 
-/* Claims the taken slots that the map gives to others. Returns whether some must wait, for rule 4 or until a majority hears this node. */
+/* Claims the taken slots that the map gives to others. Returns whether some must wait, for rule 4 or until it may take an epoch. */
 static bool claim_taken(struct cluster *c)
 {
     const struct ledger_state *st = c->sync->ledger;
@@ -149,7 +149,7 @@ static bool claim_taken(struct cluster *c)
             waits = true;
             continue;
         }
-        if (count == 0 && !state_is_heard(c))
+        if (count == 0 && (!state_is_heard(c) || epoch_is_held(c)))
             return true;
         if (owner != NULL && owner->config_epoch > above)
             above = owner->config_epoch;

@@ -260,7 +260,7 @@ static void stay(struct cluster *c, struct ledger_move *m)
 static void forget(struct cluster *c, struct ledger_move *m, uint64_t source_epoch)
 {
     if (source_epoch != 0 && c->myself->config_epoch <= source_epoch) { /* its claims may still be on their way */
-        if (source_epoch >= EPOCH_MAX || !state_is_heard(c))
+        if (source_epoch >= EPOCH_MAX || !state_is_heard(c) || epoch_is_held(c))
             return;
         epoch_bump_above(c, source_epoch);
         c->pong_all = true;

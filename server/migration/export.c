@@ -43,6 +43,8 @@ enum {
     LOST_PERIODS_MAX = 6,     /* in a row within one round, each of LONG_ROUND_MS, in which the backlog has grown */
     PIECE_BYTES = 1 << 20,    /* of the log; after each, what has been sent is released */
     RETRY_MS = 200,
+    OFFER_PAUSE_MS_MAX = 5000, /* between two offers of the slots to a target that has put off the last */
+    OFFER_TIMEOUTS = 4,        /* x node timeout: by then such a target has its answer, or has taken its own slots back */
 };
 
 static enum err wanted(struct depart *d)
@@ -506,6 +508,34 @@ static enum err catch_up(struct depart *d)
 
 /* ---- The thread ---- */
 
+static enum err stream_and_hand_over(struct depart *d)
+{
+    move_set_state(d->v, MOVE_STREAMING, NULL);
+    move_step_delay(d->v, MOVE_STEP_STREAMING);
+    TRY(catch_up(d));
+    move_set_state(d->v, MOVE_HANDING_OVER, NULL);
+    return d->v->synchronous ? depart_hand_over_sync(d) : depart_hand_over(d);
+}
+
+/* A target that is handing over slots itself may put FINISH off. Writes wait during each offer, so the pauses between them grow. */
+static enum err offer_until_taken(struct depart *d)
+{
+    enum err e = stream_and_hand_over(d);
+    const msec_t end_ms = clock_steady_ms() + STEP_MS + OFFER_TIMEOUTS * config_int(node_config(d->node), "cluster-node-timeout");
+
+    for (msec_t pause_ms = RETRY_MS; e != OK && d->is_put_off && clock_steady_ms() < end_ms;) {
+        d->is_put_off = false;
+        move_unoffer(d->v);
+        for (msec_t waited_ms = 0; waited_ms < pause_ms; waited_ms += RETRY_MS) {
+            TRY(wanted(d));
+            clock_nap_ms(RETRY_MS);
+        }
+        pause_ms = pause_ms * 2 < OFFER_PAUSE_MS_MAX ? pause_ms * 2 : OFFER_PAUSE_MS_MAX;
+        e = stream_and_hand_over(d);
+    }
+    return e;
+}
+
 static enum err run(struct depart *d)
 {
     move_step_delay(d->v, MOVE_STEP_STARTING);
@@ -516,11 +546,7 @@ static enum err run(struct depart *d)
     move_set_state(d->v, MOVE_SNAPSHOT, NULL);
     move_step_delay(d->v, MOVE_STEP_SNAPSHOT);
     TRY(send_view(d));
-    move_set_state(d->v, MOVE_STREAMING, NULL);
-    move_step_delay(d->v, MOVE_STEP_STREAMING);
-    TRY(catch_up(d));
-    move_set_state(d->v, MOVE_HANDING_OVER, NULL);
-    return d->v->synchronous ? depart_hand_over_sync(d) : depart_hand_over(d);
+    return offer_until_taken(d);
 }
 
 static void run_to_end(struct move *v, enum err (*steps)(struct depart *d))

@@ -3,6 +3,7 @@
  *
  *   mark --the log's end, FINISH--> claimed ------------------> confirm: the own map shows it --> unmark (MOVED)
  *                    |-- -ERR ----> not claimed --------------------------------------------> unmark (served here)
+ *                    |-- -TRYAGAIN: likewise, but the job goes on and offers the slots again
  *                    '-- nothing -> find_out: QUERY, the map, or after three node timeouts take_back
  */
 #include <stdio.h>
@@ -124,11 +125,16 @@ enum err depart_add_finish(struct depart *d)
 
 static enum err finish(struct depart *d)
 {
+    char answer[128] = "";
+    enum err e;
+
     TRY(depart_add_finish(d));
     if (!move_offer(d->v))
         return err_set(ERR_CLOSED, "cancelled");
     d->finish_sent = true;
-    return depart_ask(d, d->to, &d->out, FINISH_MS, NULL);
+    e = depart_ask(d, d->to, &d->out, FINISH_MS, answer);
+    d->is_put_off = strncmp(answer, "-TRYAGAIN", 9) == 0;
+    return e;
 }
 
 /* Asks on a connection of its own; the answer "ABORTED" also forbids a claim from then on. */
@@ -233,6 +239,7 @@ enum err depart_hand_over(struct depart *d)
     int64_t from;
     enum err e = OK;
 
+    d->finish_sent = false;
     offer(d, CLUSTER_EVENT_DEPARTING); /* before the pause: it syncs */
     if (moves_synchronous(d->m)) /* a successor must not find the slots in the ledger, and claim them again */
         e = moves_commit(d->m, d->v->era, moves_commit_ms(d->m));

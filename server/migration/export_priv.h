@@ -32,6 +32,7 @@ struct depart {
     msec_t alive_ms;      /* when a PACE was last due by the clock */
     struct rate_limit rate;
     bool marked, finish_sent, tls;
+    bool is_put_off; /* the target has answered FINISH with TRYAGAIN */
     char host[64], port[8];
 };
 

@@ -2,11 +2,13 @@
  * import_finish.c - the end of a job on the target: FINISH, the claim, and what waits until a majority has heard of it.
  *
  *   RECEIVING --counts, durable, an epoch reserved, may_claim--> CONFIRMING (claimed; writes wait) --a majority answers--> SUCCESS
+ *       |-- an offer of this node is unanswered -> TRYAGAIN: still RECEIVING, and the source sends FINISH again
  *       '-- not -> not live: the keeper gives the job up
  *
  * FINISH waits on a thread of its own (COMMAND_LONG), for seconds if no majority answers; then the keeper waits on.
  */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
@@ -25,6 +27,7 @@
 enum {
     REPLICAS_MS = 2000, /* short, because writes wait during FINISH */
     RESERVE_MS = 2000, /* a claim waits so long for the one before it, and for its epoch */
+    OFFER_MS = 100, /* or so long for the answer to an offer of this node: patience_ms */
     CONFIRM_MS = 1000, /* FINISH waits so long for a majority; the keeper waits on */
 };
 
@@ -47,19 +50,6 @@ static void read_settled(void *context, struct cluster *core)
     *(bool *)context = handover_is_settled(core);
 }
 
-static void read_starting(void *context, struct cluster *core)
-{
-    *(bool *)context = handover_is_starting(core);
-}
-
-static bool is_starting(struct moves *m)
-{
-    bool starting;
-
-    cluster_service_read(m->service, read_starting, &starting);
-    return starting;
-}
-
 static bool is_settled(struct moves *m)
 {
     bool settled;
@@ -79,19 +69,6 @@ static bool wait_settled(struct moves *m, msec_t at_most_ms)
         clock_nap_ms(1);
     }
     return true;
-}
-
-/* Until a claim may be made, as far as epochs go: if not in time, may_claim says no. */
-static void wait_reserved(struct move *v, uint64_t above, msec_t end)
-{
-    struct moves *m = v->moves;
-    msec_t asked = 0;
-
-    while (!move_reserved(m, above, &asked) || !is_settled(m) || is_starting(m)) {
-        if (clock_steady_ms() >= end || moves_stopping(m) || !atomic_load(&v->live))
-            return;
-        clock_nap_ms(1);
-    }
 }
 
 /* Writes need not wait any more: they are served, or told where to go. True for the first who comes. */
@@ -162,8 +139,9 @@ static enum err compare(struct call *c, struct move *v)
 
 struct claim {
     struct move *v;
-    uint64_t epoch; /* of the source */
-    bool is_early;  /* refused because the node has just started, or another claim is still open or has used the reserved epoch */
+    uint64_t epoch;   /* of the source */
+    bool is_early;    /* it has to wait for its epoch, or as handover_is_early says */
+    bool is_offering; /* it waits for the answer to an offer of this node */
 };
 
 bool arrive_take_up(struct move *v)
@@ -177,6 +155,14 @@ bool arrive_take_up(struct move *v)
     return taken;
 }
 
+static void read_turn(void *context, struct cluster *core)
+{
+    struct claim *claim = context;
+
+    claim->is_early = !handover_reserved(core, claim->epoch) || handover_is_early(core);
+    claim->is_offering = handover_is_offering(core);
+}
+
 /* True: it is claimed, before anything else happens to the core. */
 static bool may_claim(void *context, struct cluster *core)
 {
@@ -184,35 +170,66 @@ static bool may_claim(void *context, struct cluster *core)
     struct cluster_service *service = claim->v->moves->service;
     const struct handover h = move_handover(claim->v);
 
-    claim->is_early = !handover_reserved(core, claim->epoch) || !handover_is_settled(core) || handover_is_starting(core);
+    read_turn(claim, core);
     return !claim->is_early && !cluster_service_writes_held(service) && cluster_service_may_write(service) &&
            handover_may_claim(core, &h, claim->epoch) && arrive_take_up(claim->v);
 }
 
-/* Jobs that finish together wait for the same epoch. One of them takes it, and the others wait again. */
-static bool claim_in_turn(struct moves *m, struct move *v, uint64_t epoch)
+/* If masters wait for each other in a circle, one must give up first. Every circle has a target with a greater id than its source. */
+static msec_t patience_ms(const struct claim *claim)
 {
-    struct claim claim = {.v = v, .epoch = epoch};
-    const struct cluster_event event = {.type = CLUSTER_EVENT_CLAIM, .slots = v->slots, .slot_count = v->slot_count,
-                                        .epoch_above = epoch};
-    msec_t end = clock_steady_ms() + RESERVE_MS;
+    return claim->is_offering && strcmp(claim->v->target, claim->v->source) > 0 ? OFFER_MS : RESERVE_MS;
+}
 
-    do {
-        wait_reserved(v, epoch, end);
+/* Waits until the claim is not early any more. False: the time since `begun_ms` is up, or the job has ended. */
+static bool await_turn(struct claim *claim, msec_t begun_ms)
+{
+    struct moves *m = claim->v->moves;
+    msec_t asked = 0;
+
+    while (!moves_stopping(m) && atomic_load(&claim->v->live)) {
+        (void)move_reserved(m, claim->epoch, &asked);
+        cluster_service_read(m->service, read_turn, claim);
+        if (!claim->is_early)
+            return true;
+        if (clock_steady_ms() - begun_ms >= patience_ms(claim))
+            break;
+        clock_nap_ms(1);
+    }
+    return false;
+}
+
+/* Jobs that finish together wait for the same epoch. One of them takes it, and the others wait again. */
+static bool claim_in_turn(struct claim *claim)
+{
+    struct move *v = claim->v;
+    struct moves *m = v->moves;
+    const struct cluster_event event = {.type = CLUSTER_EVENT_CLAIM, .slots = v->slots, .slot_count = v->slot_count,
+                                        .epoch_above = claim->epoch};
+    const msec_t begun_ms = clock_steady_ms();
+
+    while (await_turn(claim, begun_ms)) {
         move_step_delay(v, MOVE_STEP_RESERVED);
         busy_mark_slots(node_busy(m->node), v->slots, v->slot_count);
-        if (cluster_service_step_if(m->service, may_claim, &claim, &event))
+        if (cluster_service_step_if(m->service, may_claim, claim, &event))
             return true;
         if (busy_release_slots(node_busy(m->node), v->slots, v->slot_count))
             clients_retry_held(node_clients(m->node));
-    } while (claim.is_early && clock_steady_ms() < end && !moves_stopping(m) && atomic_load(&v->live));
+        if (!claim->is_early)
+            break;
+    }
     return false;
 }
 
 static enum err claim(struct moves *m, struct call *c, struct move *v, uint64_t epoch)
 {
-    if (!claim_in_turn(m, v, epoch))
+    struct claim turn = {.v = v, .epoch = epoch};
+
+    if (!claim_in_turn(&turn)) {
+        if (turn.is_offering)
+            return reply_error(c, "TRYAGAIN this node is waiting for the target of its own migration");
         return reply_error(c, "ERR the slots are no longer the source's, or this node no master that may take them now");
+    }
     c->session->arrival = NULL;
     move_set_state(v, MOVE_CONFIRMING, NULL);
     atomic_store(&v->holding, true);

@@ -203,6 +203,13 @@ bool move_offer(struct move *v)
     return v->offered;
 }
 
+void move_unoffer(struct move *v)
+{
+    pthread_mutex_lock(&v->moves->lock);
+    v->offered = false;
+    pthread_mutex_unlock(&v->moves->lock);
+}
+
 struct reservation {
     uint64_t above;
     bool reserved;

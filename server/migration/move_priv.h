@@ -156,6 +156,8 @@ void move_withdraw(struct move *v);
 void move_set_state(struct move *v, enum move_state state, const char *message);
 /* The source is about to send FINISH. False: it was cancelled before, and must not. */
 bool move_offer(struct move *v) WARN_UNUSED;
+/* The target has put FINISH off, so the job can be cancelled again. */
+void move_unoffer(struct move *v);
 /*
  * Whether an epoch above is reserved for a claim (cluster/ownership/handover.h). If not, the masters are asked for one, and again once in
  * a while for who keeps asking this. *asked_ms: 0 at first, then the function's.

@@ -444,9 +444,12 @@ void execute_settle(struct session *s, struct buf *out, size_t mark)
 static void settle(struct session *s, const struct command *command, struct buf *out, size_t mark)
 {
     if (__builtin_expect(s->arrival != NULL, 0) && out->size > mark) {
+        const bool is_step = command != NULL && strcmp(command->name, "cluster|syncslots") == 0;
+        const bool is_put_off = is_step && out->size - mark > 9 && memcmp(out->data + mark, "-TRYAGAIN", 9) == 0;
+
         if (out->data[mark] == '-')
-            s->arrival->incomplete = true;
-        else if (command == NULL || strcmp(command->name, "cluster|syncslots") != 0)
+            s->arrival->incomplete |= !is_put_off;
+        else if (!is_step)
             out->size = mark;
     }
     if (__builtin_expect(s->caching, 0) && !s->multi.open && command != NULL && strncmp(command->name, "client|", 7) != 0)

@@ -350,7 +350,7 @@ static void finish_turn(struct jobs *j, struct job *v)
 
     for (unsigned i = 0; i < v->count; i++)
         equal &= j->stock->nodes[v->to].slots[v->at[i]].count == v->finish_keys[i];
-    if (equal && stock_settled(j->stock, v->to) && handover_is_settled(node_at(j, v->to)->core) && reserved(j, v->to, v->finish_epoch)) {
+    if (equal && stock_settled(j->stock, v->to) && !handover_is_early(node_at(j, v->to)->core) && reserved(j, v->to, v->finish_epoch)) {
         try_claim(j, v);
     } else if (!equal || now_of(j) > v->finish_until) {
         answer(j, v, false);

@@ -11,6 +11,7 @@
 #include "server/cluster/cluster_service.h"
 #include "server/cluster/route.h"
 #include "server/cmd/cluster/cmd_cluster_priv.h"
+#include "server/conf/config.h"
 #include "server/migration/move.h"
 #include "server/run/command.h"
 #include "server/run/execute.h"
@@ -22,7 +23,12 @@
 
 /* ---- Changing ---- */
 
-enum { DELETION_POLL_MS = 20, DELETION_PATIENCE_MS = 30000 };
+enum {
+    DELETION_POLL_MS = 20,
+    DELETION_PATIENCE_MS = 30000,
+    EARLY_POLL_MS = 2,
+    EARLY_TIMEOUTS = 4, /* x node timeout: by then an offer of slots has been answered or taken back */
+};
 
 struct change {
     struct call *call;
@@ -51,13 +57,19 @@ static void read_keys_until_empty(void *context, struct cluster *core)
     *(uint64_t *)context = guard_keys_until_empty(core);
 }
 
+/* EXEC and scripts hold the cluster service's lock, so nothing changes while they wait. */
+static bool may_wait(const struct call *c)
+{
+    return !c->session->in_exec && !c->session->in_script && !node_is_stopping(c->node);
+}
+
 /* A master that has given its last slot away looks empty to clients, but is still deleting its copies of the keys. */
 static void await_deletion(struct call *c)
 {
     uint64_t keys, fewest = UINT64_MAX;
     msec_t deadline_ms = 0;
 
-    while (!c->session->in_exec && !c->session->in_script && !node_is_stopping(c->node)) {
+    while (may_wait(c)) {
         cluster_service_read(service(c), read_keys_until_empty, &keys);
         if (keys < fewest) {
             fewest = keys;
@@ -69,6 +81,21 @@ static void await_deletion(struct call *c)
     }
 }
 
+/* A command that takes a new epoch waits while this node hands over slots (docs/internals/cluster.md, C6). */
+static void run_change_in_turn(struct change *change)
+{
+    struct call *c = change->call;
+    const msec_t deadline_ms = clock_steady_ms() + EARLY_TIMEOUTS * config_int(node_config(c->node), "cluster-node-timeout");
+
+    for (;;) {
+        change->reply.is_early = false;
+        cluster_service_read(service(c), run_change, change);
+        if (!change->reply.is_early || !may_wait(c) || clock_steady_ms() > deadline_ms)
+            return;
+        clock_nap_ms(EARLY_POLL_MS);
+    }
+}
+
 static enum err change(struct call *c, enum cluster_command_type type, const struct guard *guard)
 {
     const size_t skip = guard == NULL ? 2 : guard->master_id.data == NULL ? 4 : 6;
@@ -77,7 +104,7 @@ static enum err change(struct call *c, enum cluster_command_type type, const str
     NEEDS_CLUSTER(c);
     if (guard == NULL && (type == CLUSTER_CMD_RESET || type == CLUSTER_CMD_REPLICATE || type == CLUSTER_CMD_FLUSHSLOTS))
         await_deletion(c);
-    cluster_service_read(service(c), run_change, &change);
+    run_change_in_turn(&change);
     if (change.refusal[0] != '\0')
         return reply_error(c, "%s", change.refusal);
     switch (change.reply.type) {
@@ -521,7 +548,7 @@ static const struct command_binding rows[] = {
     {"readwrite", readwrite, QUICK},
     {"cluster|addslots", cluster_addslots, WAITS},
     {"cluster|addslotsrange", cluster_addslotsrange, WAITS},
-    {"cluster|bumpepoch", cluster_bumpepoch, WAITS},
+    {"cluster|bumpepoch", cluster_bumpepoch, WAITS | COMMAND_LONG},
     {"cluster|cancelslotmigrations", cluster_cancelslotmigrations, WAITS},
     {"cluster|count-failure-reports", cluster_count_failure_reports, WAITS},
     {"cluster|delslots", cluster_delslots, WAITS},

@@ -146,7 +146,7 @@ static void target_turn(struct scene *scene, struct async_move *m, slot_t slot)
     if (!m->source.is_running || world_now(scene->world) > m->until) {
         m->target.is_running = false;
         tell(s, CLUSTER_EVENT_ABANDONED, slot, 0);
-    } else if (m->stage != MOVE_FINISHING || !may_write(s) || !shard_has_keys(s, m->position) || !handover_is_settled(server_core(s))) {
+    } else if (m->stage != MOVE_FINISHING || !may_write(s) || !shard_has_keys(s, m->position) || handover_is_early(server_core(s))) {
         return;
     } else if (!handover_reserved(server_core(s), m->source_epoch)) {
         tell(s, CLUSTER_EVENT_RESERVE, slot, m->source_epoch);

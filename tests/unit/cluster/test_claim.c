@@ -366,27 +366,93 @@ START_TEST(claim__yields_to_a_source_that_has_taken_the_slots_back_by_a_smaller_
 }
 END_TEST
 
-/* Both sides have taken the same epoch: d for the offered slot, and this node for an import from c. */
-START_TEST(claim__of_an_offered_slot_is_not_overtaken_by_a_collision_of_epochs)
+static const slot_t offered_slot = 100;
+
+static void offer(struct town *t, slot_t slot)
 {
-    static const slot_t offered = 100;
+    lab_step(&t->l, &(struct cluster_event){.type = CLUSTER_EVENT_DEPARTING, .bytes = slice_str(t->d->id), .slots = &slot, .slot_count = 1});
+}
+
+static void let_time_pass(struct town *t, unsigned timeouts)
+{
+    lab_ticks_alive(&t->l, timeouts * LAB_TIMEOUT_MS, (struct peer *[]){t->c, t->d, t->r, t->e}, 4);
+}
+
+START_TEST(offer__lets_a_claim_of_other_slots_wait_until_it_is_answered)
+{
     struct town t;
-    uint64_t basis;
+    const struct handover job = open_arrival(&t);
+
+    let_time_pass(&t, 2);
+    offer(&t, offered_slot);
+    ck_assert(handover_is_early(t.l.core) && !handover_may_claim(t.l.core, &job, 2));
+    scene_slot(&t.l, CLUSTER_EVENT_STAYING, offered_slot);
+    ck_assert(handover_may_claim(t.l.core, &job, 2));
+
+    offer(&t, offered_slot);
+    hear_open_claim(&t, offered_slot, 8, t.l.core->myself->config_epoch);
+    ck_assert(handover_may_claim(t.l.core, &job, 2));
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(offer__lets_commands_and_collisions_take_no_epoch_until_it_is_answered)
+{
+    struct town t;
+    char importing[64], node[64];
+    uint64_t epoch;
 
     scene_open_town(&t);
-    ck_assert_int_lt(memcmp(t.l.core->myself->id, t.d->id, CLUSTER_ID_SIZE), 0); /* so this node resolves a collision */
-    basis = t.l.core->myself->config_epoch;
-    lab_step(&t.l, &(struct cluster_event){.type = CLUSTER_EVENT_DEPARTING, .bytes = slice_str(t.d->id), .slots = &offered,
-                                           .slot_count = 1});
-    claim(&t);
-    lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
-    hear_open_claim(&t, offered, t.l.core->myself->config_epoch, basis);
-    ck_assert_ptr_eq(t.l.core->owner[offered], t.l.core->myself);
-    ck_assert_uint_eq(t.l.core->myself->config_epoch, t.d->config_epoch);
+    let_time_pass(&t, 2);
+    epoch = t.l.core->myself->config_epoch;
+    snprintf(importing, sizeof importing, "5001 importing %.40s", t.c->id);
+    snprintf(node, sizeof node, "5001 node %.40s", t.l.core->myself->id);
+    offer(&t, offered_slot);
+    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_SETSLOT, importing), "OK");
+    ck_assert(lab_command(&t.l, CLUSTER_CMD_SETSLOT, node).is_early);
+    ck_assert(lab_command(&t.l, CLUSTER_CMD_BUMPEPOCH, "").is_early);
+    ck_assert_int_lt(memcmp(t.l.core->myself->id, t.c->id, CLUSTER_ID_SIZE), 0); /* so this node resolves a collision */
+    t.c->config_epoch = lab_node(&t.l, t.c)->config_epoch = epoch;
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert_uint_eq(t.l.core->myself->config_epoch, epoch);
 
-    lab_say(&t.l, t.d, CODEC_PING); /* the claim is settled */
-    ck_assert_ptr_eq(t.l.core->owner[offered], lab_node(&t.l, t.d));
-    ck_assert_uint_gt(t.l.core->myself->config_epoch, t.d->config_epoch);
+    scene_slot(&t.l, CLUSTER_EVENT_STAYING, offered_slot);
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert_uint_gt(t.l.core->myself->config_epoch, epoch);
+    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_SETSLOT, node), "OK");
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(offer__is_taken_back_only_when_all_offers_are_overdue)
+{
+    struct town t;
+    struct handover job = {.slots = &offered_slot, .slot_count = 1};
+
+    scene_open_town(&t);
+    job.source = t.l.core->myself->id;
+    job.target = t.d->id;
+    offer(&t, offered_slot);
+    let_time_pass(&t, 4);
+    ck_assert(handover_may_take_back(t.l.core, &job));
+    offer(&t, offered_slot + 1);
+    ck_assert(!handover_may_take_back(t.l.core, &job));
+    let_time_pass(&t, 4);
+    ck_assert(handover_may_take_back(t.l.core, &job));
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(offer__holds_no_epoch_after_a_restart)
+{
+    struct town t;
+    struct lab again = {0};
+
+    scene_open_town(&t);
+    offer(&t, offered_slot);
+    scene_restart(&again, &t.l, true);
+    ck_assert(epoch_is_held(t.l.core) && !epoch_is_held(again.core));
+    lab_close(&again);
     lab_close(&t.l);
 }
 END_TEST
@@ -399,7 +465,6 @@ int main(void)
     tcase_add_test(tests, claim__an_answer_to_an_earlier_ping_does_not_count);
     tcase_add_test(tests, claim__a_refusal_does_not_count_and_a_restart_keeps_it_open);
     tcase_add_test(tests, claim__yields_to_who_was_elected_instead_of_the_source_though_by_a_smaller_epoch);
-    tcase_add_test(tests, claim__of_an_offered_slot_is_not_overtaken_by_a_collision_of_epochs);
     tcase_add_test(tests, claim__is_durable_at_who_agrees_before_the_answer_leaves);
     tcase_add_test(tests, claim__is_refused_by_who_voted_for_a_replica_of_the_source);
     tcase_add_test(tests, claim__is_accepted_once_the_elected_replica_has_left_the_slot_out);
@@ -413,5 +478,9 @@ int main(void)
     tcase_add_test(tests, claim__goes_back_to_a_source_that_was_never_heard_without_the_slots);
     tcase_add_test(tests, claim__is_not_made_after_the_source_has_taken_the_slots_back);
     tcase_add_test(tests, claim__yields_to_a_source_that_has_taken_the_slots_back_by_a_smaller_epoch);
+    tcase_add_test(tests, offer__lets_a_claim_of_other_slots_wait_until_it_is_answered);
+    tcase_add_test(tests, offer__lets_commands_and_collisions_take_no_epoch_until_it_is_answered);
+    tcase_add_test(tests, offer__is_taken_back_only_when_all_offers_are_overdue);
+    tcase_add_test(tests, offer__holds_no_epoch_after_a_restart);
     return suite_run("claim", tests);
 }

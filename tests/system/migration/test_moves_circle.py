@@ -1,0 +1,77 @@
+"""A master that has offered slots keeps its config epoch until it has the answer, also when it imports other slots meanwhile."""
+from harness.cluster import Cluster
+from harness.moving import fill, moves, start, whole
+from harness.moving_replicas import OPTIONS
+from harness.resp import encode
+from harness.runner import equal, test, true
+from harness.server import Server, must, wait_until
+
+FIRST_SLOTS = (0, 5461, 10923)                                # of the three masters
+
+
+def state_of(node: Server, operation: str) -> str:
+    return str(next((job["state"] for job in moves(node) if job["operation"] == operation), ""))
+
+
+def await_export(node: Server) -> str:
+    wait_until(lambda: state_of(node, "EXPORT") in ("success", "failed", "cancelled"), 60, "the migration ends")
+    return state_of(node, "EXPORT")
+
+
+def offer_to_slow_target(cluster: Cluster, source: Server, target: Server) -> None:
+    """Returns when FINISH has arrived at the target, which does not answer it until its delay is set to 0."""
+    must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 8000, "finish")
+    start(cluster, source, target, (0, 100))
+    wait_until(lambda: "step=finish" in target.log_tail(10000), 30, "FINISH has arrived")
+
+
+def add_circle_test(size: int) -> None:
+    @test(f"{size} masters that hand over slots to each other in a circle at the same moment all succeed")
+    def _() -> None:
+        with Cluster(3, **OPTIONS) as cluster:
+            fill(cluster, 600)
+            before, circle = whole(cluster), cluster.nodes[:size]
+            for node in circle:
+                must(node, "DEBUG", "SLOT-MIGRATION-DELAY", 8000, "finish")
+            for i, node in enumerate(circle):
+                start(cluster, node, circle[(i + 1) % size], (FIRST_SLOTS[i], FIRST_SLOTS[i] + 1000))
+            wait_until(lambda: all("step=finish" in node.log_tail(10000) for node in circle), 30, "every master has offered its slots")
+            for node in circle:
+                must(node, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
+            equal([await_export(node) for node in circle], ["success"] * size)
+            wait_until(cluster.agree, 20, "all know the new owners")
+            true(all(cluster.owner(FIRST_SLOTS[i]) is circle[(i + 1) % size] for i in range(size)), "the slots have moved")
+            equal(whole(cluster), before)
+
+
+add_circle_test(2)
+add_circle_test(3)
+
+
+@test("an import waits until the target of the node's own migration has answered")
+def _() -> None:
+    with Cluster(3, **OPTIONS) as cluster:
+        middle, last, first = cluster.nodes
+        epoch = cluster.info(middle)["cluster_my_epoch"]
+        offer_to_slow_target(cluster, middle, last)
+        start(cluster, first, middle, (16000, 16100))
+        wait_until(lambda: first.log_tail(10000).count("state=streaming") > 1, 30, "the offer has been put off")
+        equal(cluster.info(middle)["cluster_my_epoch"], epoch)
+        must(last, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
+        equal([await_export(middle), await_export(first)], ["success"] * 2)
+
+
+@test("SETSLOT NODE waits until the target of the node's own migration has answered, and is refused in a transaction")
+def _() -> None:
+    with Cluster(3, **OPTIONS) as cluster:
+        middle, last, first = cluster.nodes
+        take = ("CLUSTER", "SETSLOT", 16000, "NODE", cluster.id_of(middle))
+        offer_to_slow_target(cluster, middle, last)
+        must(middle, "CLUSTER", "SETSLOT", 16000, "IMPORTING", cluster.id_of(first))
+        with middle.connect() as waiting, middle.connect() as other:
+            waiting.send_raw(encode(take))
+            kind, message = other.pipeline([("MULTI",), take, ("EXEC",)])[-1][1][0]
+            true(kind == "-" and message.startswith(b"TRYAGAIN"), str(message))
+            must(last, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
+            equal(waiting.read_many(1)[0][0], "+")
+        true(cluster.owner(0, middle) is last and cluster.owner(16000, middle) is middle, "the answer came before the new epoch")
