@@ -53,14 +53,26 @@ static bool is_open(const struct claim *claim, slot_t slot)
     return claim->open != NULL && claim->open->slots != NULL && bit_get(claim->open->slots, slot);
 }
 
+/*
+ * Whether the claim may be that of a master whom the owner has replaced, so that its keys are older. A slot that the owner has given up
+ * does not go to it at once. But if no other claim arrives, it has imported the slot itself, and this node has missed that.
+ */
+static bool is_outdated(const struct cluster *c, const struct node *owner, const struct claim *claim)
+{
+    enum { OTHER_CLAIM_TIMEOUTS = 4 }; /* x node timeout: time enough for a failover of the new owner */
+
+    return node_same_shard(owner, claim->s) && owner->config_epoch > claim->epoch &&
+           c->now - owner->unclaimed_since <= OTHER_CLAIM_TIMEOUTS * c->config.node_timeout_ms;
+}
+
 static bool may_take(const struct cluster *c, slot_t slot, const struct claim *claim)
 {
     const struct node *owner = c->owner[slot];
 
     if (owner == NULL)
         return true;
-    if (slots_unclaimed(c, slot)) /* but not by the master whom the owner has replaced, and whose keys are older */
-        return !node_same_shard(owner, claim->s) || owner->config_epoch <= claim->epoch;
+    if (slots_unclaimed(c, slot))
+        return !is_outdated(c, owner, claim);
     if (is_open(claim, slot) && claim_yields(c, claim->s, slot, claim->open->basis))
         return false;
     if (owner->config_epoch < claim->epoch)

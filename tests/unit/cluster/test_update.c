@@ -90,6 +90,23 @@ START_TEST(update_rule__a_slot_that_was_given_up_does_not_go_to_a_replaced_maste
 }
 END_TEST
 
+/* This node has missed that the slot had left the shard and that c, already replaced, has imported it. */
+START_TEST(update_rule__a_slot_that_was_given_up_goes_to_a_replaced_master_if_nobody_else_claims_it)
+{
+    struct town t;
+
+    scene_open_town(&t);
+    memcpy(lab_node(&t.l, t.r)->shard_id, lab_node(&t.l, t.c)->shard_id, CLUSTER_ID_SIZE);
+    scene_wins(&t.l, t.r, 4);
+    bit_clear(t.r->slots, 5001);
+    scene_claims(t.c, 5001, 5001);
+    lab_ticks_alive(&t.l, 5 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert_ptr_eq(t.l.core->owner[5001], lab_node(&t.l, t.c));
+    lab_close(&t.l);
+}
+END_TEST
+
 START_TEST(update_rule__a_sender_with_an_old_claim_is_told_by_update)
 {
     struct lab l;
@@ -410,6 +427,7 @@ int main(void)
     tcase_add_test(tests, update_rule__the_source_of_a_move_yields_to_its_target_at_an_equal_epoch);
     tcase_add_test(tests, update_rule__an_epoch_is_taken_only_with_its_slots);
     tcase_add_test(tests, update_rule__a_slot_that_was_given_up_does_not_go_to_a_replaced_master);
+    tcase_add_test(tests, update_rule__a_slot_that_was_given_up_goes_to_a_replaced_master_if_nobody_else_claims_it);
     tcase_add_test(tests, update_rule__a_sender_with_an_old_claim_is_told_by_update);
     tcase_add_test(tests, update_rule__a_slot_whose_owner_stopped_claiming_goes_to_any_claimer);
     tcase_add_test(tests, update_rule__a_mark_is_forgotten_when_the_owner_claims_again);
