@@ -47,6 +47,7 @@ room(cluster
         identity/witness_recovery.c
         ownership/arrival.c
         ownership/claim.c
+        ownership/departure.c
         ownership/epoch.c
         ownership/handover.c
         ownership/inherit.c

@@ -31,9 +31,9 @@
 #include "cluster/nodes_conf.h"
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
+#include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/inherit.h"
-#include "cluster/ownership/update.h"
 #include "cluster/placement/spread.h"
 #include "cluster/region/holder.h"
 #include "cluster/region/promotion_step.h"
@@ -437,11 +437,10 @@ static void handle(struct cluster *c, const struct cluster_event *event)
         arrival_abandon(c, event->slots, event->slot_count);
         break;
     case CLUSTER_EVENT_DEPARTING:
+        departure_offer(c, node_find_slice(c, event->bytes), event->slots, event->slot_count);
+        break;
     case CLUSTER_EVENT_STAYING:
-        for (size_t i = 0; i < event->slot_count; i++)
-            slots_set_departing(c, event->slots[i], event->type == CLUSTER_EVENT_DEPARTING);
-        if (event->type == CLUSTER_EVENT_DEPARTING)
-            update_offered(c, node_find_slice(c, event->bytes), event->slots, event->slot_count);
+        departure_withdraw(c, event->slots, event->slot_count);
         break;
     case CLUSTER_EVENT_LEDGER:
         ledger_on_event(c, event->ledger);
@@ -505,12 +504,13 @@ static void say_lost(struct cluster *c)
     if (!c->any_lost)
         return;
     for (unsigned s = 0; s < SLOTS; s++) {
-        if (!bit_get(c->lost, s) || c->owner[s] == c->myself)
+        if (!bit_get(c->lost, s) || c->owner[s] == c->myself || slots_retained(c, (slot_t)s))
             continue;
         action_add(c, CLUSTER_SLOT_LOST)->slot = (slot_t)s;
         count++;
     }
-    action_log(c, LOG_NOTICE, "Deleting the keys of %u slots that other nodes now own", count);
+    if (count > 0)
+        action_log(c, LOG_NOTICE, "Deleting the keys of %u slots that other nodes now own", count);
     memset(c->lost, 0, sizeof c->lost);
     c->any_lost = false;
 }

@@ -41,6 +41,12 @@ static bool refuse_dropping(struct cluster *c, slot_t slot)
     return true;
 }
 
+/* Retained keys are complete, and may be the only copy if the target has died. So the slot can be given back with them. */
+static bool refuse_owning(struct cluster *c, slot_t slot)
+{
+    return !slots_retained(c, slot) && refuse_dropping(c, slot);
+}
+
 /* May each of first..last be added (or deleted), and is it named once only? */
 static bool check_assignable(struct cluster *c, uint8_t *named, slot_t first, slot_t last, bool del)
 {
@@ -57,7 +63,7 @@ static bool check_assignable(struct cluster *c, uint8_t *named, slot_t first, sl
             command_error(c, "Slot %u is already busy", s);
             return false;
         }
-        if (!del && refuse_dropping(c, (slot_t)s))
+        if (!del && refuse_owning(c, (slot_t)s))
             return false;
         if (bit_get(named, s)) {
             command_error(c, "Slot %u specified multiple times", s);
@@ -213,7 +219,7 @@ static void set_node(struct cluster *c, slot_t slot, struct slice id)
         command_error(c, "Can't assign hashslot %u to a different node while I still hold keys for this hash slot.", slot);
         return;
     }
-    if (n == me && (refuse_dropping(c, slot) || (c->importing[slot] != NULL && command_refuse_new_epoch(c))))
+    if (n == me && (refuse_owning(c, slot) || (c->importing[slot] != NULL && command_refuse_new_epoch(c))))
         return;
     if (!has_keys)
         slots_set_migrating(c, slot, NULL);

@@ -28,6 +28,7 @@
 #include "cluster/model/codec.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/claim.h"
+#include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/missed_claim.h"
 #include "cluster/ownership/update.h"
@@ -177,6 +178,7 @@ static void apply_slots(struct cluster *c, struct incoming *in)
     if (node_is_master(n)) {
         update_claim(c, n, in->h.config_epoch, &in->open, in->h.slots);
         claim_on_header(c, n, &in->h, &in->open);
+        departure_on_header(c, n, &in->open, in->h.slots);
     }
     update_heard(c, n, node_is_master(n) ? in->h.slots : none);
     update_correct_sender(c, n, claimant, in->h.config_epoch, &in->open, in->h.slots);

@@ -43,6 +43,12 @@ void slots_set_dropping(struct cluster *c, slot_t slot, bool dropping);
 /* An atomic migration offers the slot, durably: if it is claimed, its keys here are copies, and dropped (update.c, rule 4). */
 void slots_set_departing(struct cluster *c, slot_t slot, bool departing);
 
+/* The slot has gone to another node, but its keys may not be deleted yet (ownership/departure.h). */
+static inline bool slots_retained(const struct cluster *c, slot_t slot)
+{
+    return bit_get(c->departing, slot) && bit_get(c->dropping, slot);
+}
+
 /* The job that offers the departing slot is running in this process. That ends when the slot stays or changes hands. */
 void slots_set_offered(struct cluster *c, slot_t slot, bool offered);
 

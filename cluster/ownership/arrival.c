@@ -26,11 +26,20 @@ void arrival_set(struct cluster *c, slot_t slot, bool arriving)
         cluster_changed_durable(c);
 }
 
+/* On a replica whose stream is ahead of the bus: a new mark for a slot of its master says that the master has given the slot away. */
+static bool is_leaving_master(const struct cluster *c, slot_t slot)
+{
+    return c->myself->master != NULL && c->owner[slot] == c->myself->master && !bit_get(c->ownership->arriving, slot) &&
+           ledger_slot_state(c, slot) == LEDGER_PLAIN;
+}
+
 void arrival_begin(struct cluster *c, const slot_t *slots, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         if (c->owner[slots[i]] == c->myself)
             continue;
+        if (is_leaving_master(c, slots[i]))
+            slots_set_unclaimed(c, slots[i], true);
         slots_set_importing(c, slots[i], NULL); /* the keys that arrive are not served, even after ASKING */
         arrival_set(c, slots[i], true);
     }

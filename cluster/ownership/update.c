@@ -9,8 +9,8 @@
  * (3) The source of an import may have a greater epoch than this node knew when it took the slot by command: its claim from before
  *     then must not take the slot back (the keys are here, and would be dropped). Its epoch is beaten instead, as it would
  *     have been at the command.
- * (4) Keys of a slot that was lost are dropped only if others have them: the source's behind the FINISH of an atomic
- *     migration, the target's before its claim is settled, a replica that took over. (And with the whole data set, if that is replaced.)
+ * (4) Keys of a slot that was lost are dropped only if others have them: the source's at the end of an atomic migration
+ *     (departure.h), the target's before its claim is settled, a replica that took over. (And with the whole data set, if that is replaced.)
  *     redis-cli --cluster fix gives a slot to whom it chooses, and moves the keys of the others there afterwards; an operator may
  *     have covered the slot while this node was away. So the keys stay until MIGRATE takes them: the slot remains MIGRATING to who
  *     claimed it, or becomes IMPORTING, as Redis marks keys of other nodes' slots at its start. Redis drops them here. A master that
@@ -30,6 +30,7 @@
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
+#include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/ledger_rules.h"
@@ -147,7 +148,7 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         slots_set_migrating(c, slot, NULL);
     if (c->importing[slot] != NULL)
         slots_set_importing(c, slot, claim->s);
-    slots_set_departing(c, slot, false);
+    departure_on_claim(c, slot);
     slots_assign(c, slot, claim->s);
     if (is_open(claim, slot))
         claim_open(c, slot, claim->open->basis); /* durably: the answer is a promise */
@@ -301,16 +302,6 @@ void update_heard(struct cluster *c, const struct node *n, const uint8_t *slots)
     for (unsigned s = 0; s < SLOTS && c->imported_count > 0; s++)
         if (c->imported[s] == n && !bit_get(slots, s))
             slots_set_imported(c, (slot_t)s, NULL);
-}
-
-void update_offered(struct cluster *c, const struct node *target, const slot_t *slots, size_t count)
-{
-    c->ownership->offered_at = c->now;
-    for (size_t i = 0; i < count; i++) {
-        slots_set_offered(c, slots[i], c->owner[slots[i]] == c->myself);
-        if (c->imported[slots[i]] == target)
-            slots_set_imported(c, slots[i], NULL);
-    }
 }
 
 void update_correct_sender(struct cluster *c, struct node *sender, const struct node *claimant, uint64_t epoch,

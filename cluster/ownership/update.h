@@ -19,12 +19,6 @@ void update_claim(struct cluster *c, struct node *s, uint64_t epoch, const struc
 void update_heard(struct cluster *c, const struct node *n, const uint8_t *slots);
 
 /*
- * These slots are offered to `target` (may be NULL), whose id is in the bytes of CLUSTER_EVENT_DEPARTING. It has agreed to import them,
- * so its next claim is a new one, even if it was their source and has not been heard since.
- */
-void update_offered(struct cluster *c, const struct node *target, const slot_t *slots, size_t count);
-
-/*
  * The sender claims slots for `claimant` (itself, or its master) that others own here by an epoch greater than its own, or than the
  * basis of its open claim: tells it about the first such owner.
  */

@@ -457,6 +457,64 @@ START_TEST(offer__holds_no_epoch_after_a_restart)
 }
 END_TEST
 
+/* The offered slot has keys here, and d claims it openly. */
+static void lose_to_open_claim(struct town *t)
+{
+    scene_open_town(t);
+    t->l.keys[offered_slot] = 7;
+    offer(t, offered_slot);
+    hear_open_claim(t, offered_slot, 8, t->l.core->myself->config_epoch);
+    ck_assert_ptr_eq(t->l.core->owner[offered_slot], lab_node(&t->l, t->d));
+    ck_assert_ptr_null(lab_action(&t->l, CLUSTER_SLOT_LOST, 0));
+}
+
+START_TEST(retained__keys_are_deleted_when_the_claim_is_settled_and_not_by_a_restart)
+{
+    struct town t;
+    struct lab again = {0};
+
+    lose_to_open_claim(&t);
+    scene_slot(&t.l, CLUSTER_EVENT_STAYING, offered_slot);
+    again.keys[offered_slot] = 7;
+    scene_restart(&again, &t.l, true);
+    ck_assert(cluster_slot_dropping(again.core, offered_slot));
+    ck_assert_ptr_null(lab_action(&again, CLUSTER_SLOT_LOST, 0));
+    lab_say(&t.l, t.d, CODEC_PING);
+    ck_assert_ptr_nonnull(lab_action(&t.l, CLUSTER_SLOT_LOST, 0));
+    ck_assert_ptr_null(memmem(t.l.persisted.data, t.l.persisted.size, "departingSlots", 14));
+    lab_close(&again);
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(retained__keys_stay_when_an_operator_gives_the_slot_back)
+{
+    struct town t;
+
+    lose_to_open_claim(&t);
+    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_DELSLOTS, "100"), "OK");
+    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_ADDSLOTS, "100"), "OK");
+    ck_assert(!cluster_slot_dropping(t.l.core, offered_slot));
+    lab_say(&t.l, t.d, CODEC_PING); /* the keys are no copies any more */
+    ck_assert_ptr_null(lab_action(&t.l, CLUSTER_SLOT_LOST, 0));
+    ck_assert_ptr_eq(t.l.core->importing[offered_slot], lab_node(&t.l, t.d));
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_by_a_takeover)
+{
+    struct shard s;
+
+    scene_open_shard(&s);
+    scene_slot(&s.l, CLUSTER_EVENT_ARRIVING, 0);
+    scene_take_over(&s);
+    ck_assert_ptr_null(s.l.core->owner[0]);
+    ck_assert_ptr_eq(s.l.core->owner[1], s.l.core->myself);
+    lab_close(&s.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -482,5 +540,8 @@ int main(void)
     tcase_add_test(tests, offer__lets_commands_and_collisions_take_no_epoch_until_it_is_answered);
     tcase_add_test(tests, offer__is_taken_back_only_when_all_offers_are_overdue);
     tcase_add_test(tests, offer__holds_no_epoch_after_a_restart);
+    tcase_add_test(tests, retained__keys_are_deleted_when_the_claim_is_settled_and_not_by_a_restart);
+    tcase_add_test(tests, retained__keys_stay_when_an_operator_gives_the_slot_back);
+    tcase_add_test(tests, claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_by_a_takeover);
     return suite_run("claim", tests);
 }
