@@ -53,7 +53,7 @@ SWITCHOVER_PLANTS = "no_catch_up promise_forgotten".split()
 # If a change of the simulator makes that untrue, the search merely takes longer.
 FIRST_SEEDS = {("--sync", "ack_any_term"): 572, ("--sync", "no_lease"): 389, ("--sync", "store_old_term"): 868,
                ("--sync", "witness_forgets"): 402, ("--sync", "off_at_once"): 85, ("--sync --moving", "done_early"): 59,
-               ("--last-copy", 2): 161, ("--moving", 4096): 1553, ("--regions", "old_generation_counts"): 4,
+               ("--last-copy", 2): 161, ("--moving", 4096): 843, ("--regions", "old_generation_counts"): 4,
                ("--regions", "standby_stands"): 5, ("--regions", "surplus_kept"): 3, ("--regions", "oldest_copy"): 4,
                ("--regions", "no_wait"): 3, ("--regions", "no_refetch"): 11, ("--regions --group", "no_catch_up"): 3,
                ("--regions --group", "promise_forgotten"): 25, ("--moving", 1024): 1649}
@@ -165,6 +165,8 @@ RUNS = [
     Run("two synchronous shards that pass a slot back at once do not outbid each other's epochs", "--regions --sync --seed 300369"),
     Run("a target that has voted for the source's replica does not claim the slots", "--moving --seed 212030"),
     Run("a replaced master that has just started resolves no collision of epochs", "--moving --seed 401795"),
+    Run("a source keeps its keys while the target's claim can yield to its replica", "--moving --seed 408739"),
+    Run("a node that has missed a replaced master's import accepts it in the end", "--regions --seed 400583"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),
