@@ -35,6 +35,7 @@
 #include "cluster/model/slots.h"
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
+#include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/quorum.h"
@@ -403,6 +404,7 @@ static void take_over(struct cluster *c, bool by_force)
         if (open || given_up)
             claim_open(c, (slot_t)slot, basis);
     }
+    departure_on_promotion(c);
     c->pong_all = true;
     claim_begin(c);
 }

@@ -5,6 +5,7 @@
 
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
+#include "cluster/sync/ledger_rules.h"
 
 void departure_offer(struct cluster *c, const struct node *target, const slot_t *slots, size_t count)
 {
@@ -30,6 +31,18 @@ void departure_on_claim(struct cluster *c, slot_t slot)
 {
     if (!slots_retained(c, slot))
         slots_set_departing(c, slot, false);
+}
+
+void departure_on_promotion(struct cluster *c)
+{
+    for (unsigned s = 0; s < SLOTS && c->dropping_count > 0; s++) {
+        const struct node *owner = c->owner[s];
+
+        if (!bit_get(c->dropping, s) || owner == NULL || node_same_shard(owner, c->myself))
+            continue;
+        if ((bit_get(c->claimed, s) || node_is(owner, NODE_PFAIL | NODE_FAIL)) && ledger_slot_state(c, (slot_t)s) == LEDGER_PLAIN)
+            slots_set_departing(c, (slot_t)s, true);
+    }
 }
 
 void departure_on_header(struct cluster *c, const struct node *n, const struct open_claim *open, const uint8_t *slots)

@@ -25,6 +25,9 @@ void departure_withdraw(struct cluster *c, const slot_t *slots, size_t count);
 /* The slot is about to go to another node, and is marked as dropping if its keys here are copies. */
 void departure_on_claim(struct cluster *c, slot_t slot);
 
+/* On a replica that takes over. It retains what its master had lost, if the new owner's claim is open or that node is failing. */
+void departure_on_promotion(struct cluster *c);
+
 /* Master n itself says that these are its slots, after update_claim. The retained keys of those that it has for sure are deleted. */
 void departure_on_header(struct cluster *c, const struct node *n, const struct open_claim *open, const uint8_t *slots);
 

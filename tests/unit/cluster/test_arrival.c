@@ -167,6 +167,24 @@ START_TEST(dropping__a_promoted_replica_goes_on_with_what_its_master_began)
 }
 END_TEST
 
+START_TEST(dropping__a_promoted_replica_retains_the_keys_while_their_new_owner_is_failing)
+{
+    struct shard s;
+
+    scene_open_shard(&s);
+    s.l.keys[150] = 7;
+    s.b->config_epoch = 9;
+    scene_claims(s.b, 150, 150);
+    lab_say(&s.l, s.b, CODEC_PING);
+    lab_ticks_alive(&s.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){s.a, s.c}, 2);
+    scene_take_over(&s);
+    ck_assert_ptr_null(lab_action(&s.l, CLUSTER_SLOT_LOST, 0));
+    lab_say(&s.l, s.b, CODEC_PING);
+    ck_assert_ptr_nonnull(lab_action(&s.l, CLUSTER_SLOT_LOST, 0));
+    lab_close(&s.l);
+}
+END_TEST
+
 /* Its master claimed the slot, of which this replica has heard nothing but the keys. */
 START_TEST(arrival__a_promoted_replica_claims_what_its_master_had_and_the_source_has_given_up)
 {
@@ -214,6 +232,7 @@ int main(void)
     tcase_add_test(tests, arrival__given_up_drops_what_came);
     tcase_add_test(tests, arrival__a_restart_drops_what_came);
     tcase_add_test(tests, dropping__a_promoted_replica_goes_on_with_what_its_master_began);
+    tcase_add_test(tests, dropping__a_promoted_replica_retains_the_keys_while_their_new_owner_is_failing);
     tcase_add_test(tests, arrival__a_promoted_replica_claims_what_its_master_had_and_the_source_has_given_up);
     return suite_run("arrival", tests);
 }

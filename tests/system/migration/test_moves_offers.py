@@ -1,7 +1,10 @@
-"""A master that has offered slots keeps its config epoch until it has the answer, also when it imports other slots meanwhile."""
+"""A master that has offered slots keeps its config epoch until it has the answer, and their keys until the claim is settled."""
+import time
+
 from harness.cluster import Cluster
 from harness.moving import fill, moves, start, whole
-from harness.moving_replicas import OPTIONS
+from harness.moving_replicas import OPTIONS, SLOT, add_replica
+from harness.replicas import wait_caught_up
 from harness.resp import encode
 from harness.runner import equal, test, true
 from harness.server import Server, must, wait_until
@@ -19,7 +22,7 @@ def await_export(node: Server) -> str:
 
 
 def offer_to_slow_target(cluster: Cluster, source: Server, target: Server) -> None:
-    """Returns when FINISH has arrived at the target, which does not answer it until its delay is set to 0."""
+    """Returns when FINISH has arrived at the target, which answers it after 8 s or when its delay is set to 0."""
     must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 8000, "finish")
     start(cluster, source, target, (0, 100))
     wait_until(lambda: "step=finish" in target.log_tail(10000), 30, "FINISH has arrived")
@@ -75,3 +78,33 @@ def _() -> None:
             must(last, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
             equal(waiting.read_many(1)[0][0], "+")
         true(cluster.owner(0, middle) is last and cluster.owner(16000, middle) is middle, "the answer came before the new epoch")
+
+
+@test("the source and its successor keep the keys of a slot until a majority has accepted the target's claim")
+def _() -> None:
+    with Cluster(4, **OPTIONS) as cluster:
+        source, target, *others = cluster.nodes
+        replica, target_id = add_replica(cluster, source), cluster.id_of(target)
+        must(source, "SET", "{b}", 1)
+        wait_caught_up(replica, source)
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 8000, "reserved")
+        start(cluster, source, target, (SLOT, SLOT))
+        wait_until(lambda: "step=reserved" in target.log_tail(10000), 30, "the target is about to claim the slot")
+        try:
+            for node in others:
+                node.pause()
+            must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
+            equal(await_export(source), "success")
+            wait_until(lambda: str(SLOT) in cluster.table(replica)[target_id]["slots"], 30, "the replica has heard the claim")
+            source.restart(kill=True)
+            wait_caught_up(replica, source)
+            time.sleep(0.5)                                   # a deletion would have happened by now
+            equal(must(source, "CLUSTER", "COUNTKEYSINSLOT", SLOT), 1)
+            must(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+            time.sleep(0.5)
+            equal(must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT), 1)
+        finally:
+            for node in others:
+                node.resume()
+        wait_until(lambda: must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT) == 0, 30, "the copy is deleted")
+        equal(must(target, "GET", "{b}"), b"1")
