@@ -30,8 +30,9 @@ bool command_refuse_new_epoch(struct cluster *c)
 {
     if (!epoch_is_held(c))
         return false;
-    c->reply = (struct cluster_reply){.type = CLUSTER_REPLY_ERROR, .is_early = true,
-                                      .text = "TRYAGAIN This node cannot take a new epoch until the target of its migration has answered"};
+    c->reply.type = CLUSTER_REPLY_ERROR;
+    c->reply.text = "TRYAGAIN This node cannot take a new epoch until the target of its migration has answered";
+    c->reply.is_early = true;
     return true;
 }
 

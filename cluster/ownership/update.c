@@ -10,7 +10,7 @@
  *     then must not take the slot back (the keys are here, and would be dropped). Its epoch is beaten instead, as it would
  *     have been at the command.
  * (4) Keys of a slot that was lost are dropped only if others have them: the source's at the end of an atomic migration
- *     (departure.h), the target's before its claim is settled, a replica that took over. (And with the whole data set, if that is replaced.)
+ *     (departure.h), the target's before its claim is settled, a replica that took over. (And when the data set is replaced.)
  *     redis-cli --cluster fix gives a slot to whom it chooses, and moves the keys of the others there afterwards; an operator may
  *     have covered the slot while this node was away. So the keys stay until MIGRATE takes them: the slot remains MIGRATING to who
  *     claimed it, or becomes IMPORTING, as Redis marks keys of other nodes' slots at its start. Redis drops them here. A master that
