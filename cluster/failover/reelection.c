@@ -38,7 +38,7 @@ static bool is_due(const struct cluster *c)
 
     if (!node_is_voter(me) || r->doubted_epoch <= me->config_epoch || c->now - r->doubted_at > c->config.node_timeout_ms)
         return false;
-    return c->migrating_count + c->departing_count + me->open_count == 0 && c->failover->manual.end == 0 && !cluster_data_lost(c) &&
+    return c->migrating_count + me->open_count == 0 && !epoch_is_held(c) && c->failover->manual.end == 0 && !cluster_data_lost(c) &&
            health_grade_of(node_sickness(me)) != HEALTH_GRADE_UNABLE;
 }
 

@@ -64,7 +64,7 @@ static void update_own_pause(struct cluster *c)
 {
     const struct node *me = c->myself;
     struct spread *s = &c->failover->spread;
-    unsigned moving = c->migrating_count + c->importing_count + c->departing_count + c->ownership->arriving_count + me->open_count;
+    unsigned moving = c->migrating_count + c->importing_count + c->offered_count + c->ownership->arriving_count + me->open_count;
 
     if (moving > 0 && node_is_master(me))
         s->moving_until = c->now + MOVE_PAUSE_TIMEOUTS * c->config.node_timeout_ms;

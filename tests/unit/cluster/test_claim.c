@@ -4,6 +4,7 @@
 #include "scene.h"
 
 #include "cluster/failover/election.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/handover.h"
 #include "tests/unit/suite.h"
@@ -443,7 +444,7 @@ START_TEST(offer__is_taken_back_only_when_all_offers_are_overdue)
 }
 END_TEST
 
-START_TEST(offer__holds_no_epoch_after_a_restart)
+START_TEST(offer__holds_no_epoch_and_pauses_no_spreading_after_a_restart)
 {
     struct town t;
     struct lab again = {0};
@@ -452,6 +453,9 @@ START_TEST(offer__holds_no_epoch_after_a_restart)
     offer(&t, offered_slot);
     scene_restart(&again, &t.l, true);
     ck_assert(epoch_is_held(t.l.core) && !epoch_is_held(again.core));
+    lab_ticks(&t.l, CLUSTER_TICK_MS);
+    lab_ticks(&again, CLUSTER_TICK_MS);
+    ck_assert(t.l.core->failover->spread.moving_until > t.l.now && again.core->failover->spread.moving_until == 0);
     lab_close(&again);
     lab_close(&t.l);
 }
@@ -539,7 +543,7 @@ int main(void)
     tcase_add_test(tests, offer__lets_a_claim_of_other_slots_wait_until_it_is_answered);
     tcase_add_test(tests, offer__lets_commands_and_collisions_take_no_epoch_until_it_is_answered);
     tcase_add_test(tests, offer__is_taken_back_only_when_all_offers_are_overdue);
-    tcase_add_test(tests, offer__holds_no_epoch_after_a_restart);
+    tcase_add_test(tests, offer__holds_no_epoch_and_pauses_no_spreading_after_a_restart);
     tcase_add_test(tests, retained__keys_are_deleted_when_the_claim_is_settled_and_not_by_a_restart);
     tcase_add_test(tests, retained__keys_stay_when_an_operator_gives_the_slot_back);
     tcase_add_test(tests, claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_by_a_takeover);
