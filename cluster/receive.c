@@ -179,6 +179,7 @@ static void apply_slots(struct cluster *c, struct incoming *in)
         update_claim(c, n, in->h.config_epoch, &in->open, in->h.slots);
         claim_on_header(c, n, &in->h, &in->open);
         departure_on_header(c, n, &in->open, in->h.slots);
+        update_follow_heir(c, n, &in->open, in->h.slots);
     }
     update_heard(c, n, node_is_master(n) ? in->h.slots : none);
     update_correct_sender(c, n, claimant, in->h.config_epoch, &in->open, in->h.slots);

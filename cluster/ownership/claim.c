@@ -144,6 +144,11 @@ void claim_tick(struct cluster *c)
     }
 }
 
+bool claim_is_sure(const struct cluster *c, const struct node *n, const struct open_claim *open, const uint8_t *slots, slot_t slot)
+{
+    return c->owner[slot] == n && bit_get(slots, slot) && (open->slots == NULL || !bit_get(open->slots, slot));
+}
+
 bool claim_agreed(const struct cluster *c, const struct node *n, const struct open_claim *open)
 {
     for (unsigned s = 0; s < SLOTS; s++)

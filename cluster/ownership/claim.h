@@ -51,6 +51,9 @@ void claim_on_pong(struct cluster *c, struct node *n, const struct link *l, cons
 /* Asks those again who have not answered. Cron. */
 void claim_tick(struct cluster *c);
 
+/* Whether n has the slot by this node's map, and its own message with `open` and `slots` claims it, but not openly. */
+bool claim_is_sure(const struct cluster *c, const struct node *n, const struct open_claim *open, const uint8_t *slots, slot_t slot);
+
 /* Whether n has by this node's map all slots that it claims openly. */
 bool claim_agreed(const struct cluster *c, const struct node *n, const struct open_claim *open);
 

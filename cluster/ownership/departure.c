@@ -5,6 +5,7 @@
 
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
+#include "cluster/ownership/claim.h"
 #include "cluster/sync/ledger_rules.h"
 
 void departure_offer(struct cluster *c, const struct node *target, const slot_t *slots, size_t count)
@@ -53,9 +54,7 @@ void departure_on_header(struct cluster *c, const struct node *n, const struct o
         return;
     for (unsigned next = 0; slots_next_range(c->departing, &next, &first, &last);) {
         for (unsigned s = first; s <= last; s++) {
-            const bool is_settled = c->owner[s] == n && bit_get(slots, s) && (open->slots == NULL || !bit_get(open->slots, s));
-
-            if (!is_settled || !slots_retained(c, (slot_t)s))
+            if (!slots_retained(c, (slot_t)s) || !claim_is_sure(c, n, open, slots, (slot_t)s))
                 continue;
             slots_set_departing(c, (slot_t)s, false);
             cluster_changed_durable(c); /* a part of the keys must not count as all of them after a crash */

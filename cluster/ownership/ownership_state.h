@@ -18,6 +18,8 @@ struct ownership_state {
     unsigned arriving_count;
     uint64_t claim_number; /* of this node's last open claim */
     msec_t offered_at;     /* when this node last offered slots */
+    bool awaits_heir;      /* the last slot of this shard has gone to an open claim, and this node follows who settles it */
+    slot_t last_slot;
     struct {               /* replica: the marks of its master: inherit.h */
         struct node *migrating[SLOTS], *importing[SLOTS];
         unsigned migrating_count, importing_count;

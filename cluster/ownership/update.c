@@ -44,6 +44,7 @@ struct claim {
     struct node *my_master; /* myself, or whom I replicate */
     unsigned claimed;       /* slots in the claim */
     unsigned taken;         /* of these, taken from my_master now */
+    slot_t last_taken;
     unsigned kept;          /* of these, taken from this node, which still has keys of them: rule 4 */
     bool beaten;            /* of these, some are to stay here: rule 3 */
     bool rival;             /* s is another master of this node's synchronous shard: rule 7 */
@@ -142,8 +143,10 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
     } else if (owner != c->myself && has_keys && c->ownership->inherit.migrating[slot] == NULL) {
         slots_set_dropping(c, slot, true); /* the master does it, unless this replica must take over before the end */
     }
-    if (owner != NULL && owner == claim->my_master)
+    if (owner != NULL && owner == claim->my_master) {
         claim->taken++;
+        claim->last_taken = slot;
+    }
     if (owner == c->myself && c->migrating[slot] == claim->s && !has_keys)
         slots_set_migrating(c, slot, NULL);
     if (c->importing[slot] != NULL)
@@ -252,18 +255,43 @@ static struct node *new_master(const struct cluster *c, const struct claim *clai
     return claim->s;
 }
 
+static bool try_follow(struct cluster *c, struct node *master)
+{
+    if (!sync_role_may_follow(c, master) || is_pinned_against(c, master))
+        return false;
+    action_log(c, LOG_NOTICE, "Configuration change detected. Reconfiguring myself as a replica of %.40s", master->id);
+    role_follow(c, master);
+    return true;
+}
+
+/* Whether the claim may still fail, so that this shard's keys must not be replaced yet. An UPDATE does not say whether it is open. */
+static bool is_unsettled(const struct cluster *c, const struct claim *claim)
+{
+    return is_open(claim, claim->last_taken) || (claim->open == NULL && slots_retained(c, claim->last_taken));
+}
+
 static void follow_slots(struct cluster *c, const struct claim *claim)
 {
     struct node *master;
 
     if (!c->replication)
         return;
-    if ((master = new_master(c, claim)) != NULL && sync_role_may_follow(c, master) && !is_pinned_against(c, master)) {
-        action_log(c, LOG_NOTICE, "Configuration change detected. Reconfiguring myself as a replica of %.40s", master->id);
-        role_follow(c, master);
-    } else {
+    master = new_master(c, claim);
+    if (master != NULL && !node_same_shard(master, c->myself) && is_unsettled(c, claim)) {
+        c->ownership->awaits_heir = true;
+        c->ownership->last_slot = claim->last_taken;
+    } else if (master == NULL || !try_follow(c, master)) {
         update_follow_grand(c);
     }
+}
+
+void update_follow_heir(struct cluster *c, struct node *n, const struct open_claim *open, const uint8_t *slots)
+{
+    if (!c->ownership->awaits_heir || !claim_is_sure(c, n, open, slots, c->ownership->last_slot))
+        return;
+    c->ownership->awaits_heir = false;
+    if (claim_holder(c) != n && claim_holder(c)->slot_count == 0 && !keeps_keys(c))
+        (void)try_follow(c, n);
 }
 
 void update_claim(struct cluster *c, struct node *s, uint64_t epoch, const struct open_claim *open, const uint8_t *slots)

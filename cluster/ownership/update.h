@@ -31,6 +31,9 @@ void update_correct_sender(struct cluster *c, struct node *sender, const struct 
  */
 void update_joined_shard(struct cluster *c, struct node *n);
 
+/* Master n itself says that these are its slots. If it has settled the claim that took this shard's last slot, this node follows it. */
+void update_follow_heir(struct cluster *c, struct node *n, const struct open_claim *open, const uint8_t *slots);
+
 /* A replica whose master is a replica now follows that one's master: also a master that had no slots to lose. Cron. */
 void update_follow_grand(struct cluster *c);
 

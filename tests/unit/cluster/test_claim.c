@@ -519,6 +519,22 @@ START_TEST(claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_b
 }
 END_TEST
 
+START_TEST(retained__keys_of_the_last_slot_keep_the_source_a_master_until_the_claim_is_settled)
+{
+    struct town t;
+
+    scene_open_town(&t);
+    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_DELSLOTSRANGE, "0 99 101 5000"), "OK");
+    t.l.keys[offered_slot] = 7;
+    offer(&t, offered_slot);
+    hear_open_claim(&t, offered_slot, 8, t.l.core->myself->config_epoch);
+    ck_assert(t.l.core->myself->slot_count == 0 && node_is_master(t.l.core->myself));
+    lab_say(&t.l, t.d, CODEC_PING);
+    ck_assert_ptr_eq(t.l.core->myself->master, lab_node(&t.l, t.d));
+    lab_close(&t.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -547,5 +563,6 @@ int main(void)
     tcase_add_test(tests, retained__keys_are_deleted_when_the_claim_is_settled_and_not_by_a_restart);
     tcase_add_test(tests, retained__keys_stay_when_an_operator_gives_the_slot_back);
     tcase_add_test(tests, claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_by_a_takeover);
+    tcase_add_test(tests, retained__keys_of_the_last_slot_keep_the_source_a_master_until_the_claim_is_settled);
     return suite_run("claim", tests);
 }
