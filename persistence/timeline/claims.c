@@ -11,6 +11,8 @@
  *     epochs are (generations.h).
  * (5) So do the claims of a master that has been removed from the cluster (removed.h).
  * (6) A master that goes on archiving after its successor has been backed up claims nothing, even if that successor archives no more.
+ * (7) Without a moment, a claim does not stand if another master has had the slot after its archive ends, even if that one has given the
+ *     slot away again.
  */
 #include "persistence/timeline/claims.h"
 
@@ -36,6 +38,7 @@ struct claim {
     bool inherited; /* the run began with it, so it may be outdated whatever since_ms says */
     bool restored;  /* its history began with a restore */
     bool unsure; /* the state changed at an unknown time around the moment */
+    bool overtaken; /* rule 7 */
     /* Why no successor stands in for it */
     bool has_left; /* the slot was elsewhere at some time after until_ms */
     bool cut_off;  /* the successor may lack writes */
@@ -201,16 +204,39 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
             c->best[slot].unsure |= c->best[slot].run == r;
 }
 
+/* Rule 7. */
+static void mark_overtaken(struct claims *c, const struct catalog_run *r)
+{
+    const struct archive_changes *changes = &r->notes.changes;
+
+    if (is_superseded(c, r) || is_removed(c, r))
+        return;
+    for (const struct archive_change *change = changes->all; change < changes->all + changes->count; change++) {
+        if (change->state != ARCHIVE_SLOT_OWNED && change->state != ARCHIVE_SLOT_MIGRATING)
+            continue;
+        for (struct claim *best = &c->best[change->first]; best <= &c->best[change->last]; best++)
+            best->overtaken |= best->history != r->history && change->epoch > best->epoch && change->time_ms > best->until_ms;
+    }
+}
+
+/* Whether the run is of the claim's master or of a successor. A restored copy is none if that master has gone on beside it. */
+static bool continues(const struct claims *c, const struct catalog_run *r, const struct claim *claim)
+{
+    const struct catalog *all = c->catalog;
+    const size_t root = catalog_root(all, r->history);
+    lsn_t end;
+
+    return catalog_descends(all, r->history, claim->history, &end) &&
+           (root == catalog_root(all, claim->history) || all->histories[root].started_ms >= claim->until_ms);
+}
+
 /* Whether the notes of the claim's own master, or of a successor, have gone on without the slot by the moment. */
 static bool is_outdated(const struct claims *c, const struct claim *claim)
 {
-    lsn_t end;
-
     for (size_t i = 0; i < c->catalog->run_count; i++) {
         const struct catalog_run *r = &c->catalog->runs[i];
 
-        if (r != claim->run && c->cursors[i].next > 0 && r->run.reached_ms > claim->until_ms &&
-            catalog_descends(c->catalog, r->history, claim->history, &end))
+        if (r != claim->run && c->cursors[i].next > 0 && r->run.reached_ms > claim->until_ms && continues(c, r, claim))
             return true;
     }
     return false;
@@ -254,13 +280,10 @@ static void stand_in(struct claims *c, const struct catalog_run *r)
 /* Whether the master of that claim, or a successor, archived at the moment. Then it no longer had the slot. */
 static bool lived_on(const struct claims *c, const struct claim *claim)
 {
-    lsn_t end;
-
     for (size_t i = 0; i < c->catalog->run_count; i++) {
         const struct catalog_run *r = &c->catalog->runs[i];
 
-        if (c->cursors[i].next > 0 && (reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX) &&
-            catalog_descends(c->catalog, r->history, claim->history, &end))
+        if (c->cursors[i].next > 0 && (reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX) && continues(c, r, claim))
             return true;
     }
     return false;
@@ -402,6 +425,11 @@ static void slot_settle(struct claims *c, unsigned slot)
         return;
     if (has_ended_too_soon(c, slot))
         ended_claim_explain(c, slot);
+    else if (best->run != NULL && is_removed(c, best->run))
+        lack_add(c->lacks, slot, LACK_NO_OWNER, "only a master that was removed from the cluster has archived slot %u for that time", slot);
+    else if (best->overtaken)
+        lack_add(c->lacks, slot, LACK_NO_OWNER,
+                 "slot %u moved to another master, and on to one whose log of that time is not archived", slot);
     else if (is_ahead_of_log(best, slot))
         lack_add(c->lacks, slot, LACK_NO_OWNER,
                  "slot %u moved to a master whose archived log ends before it had the keys: use --until latest", slot);
@@ -460,6 +488,8 @@ const struct slot_owners *claims_at(struct claims *c, const struct catalog_backu
             cursor_move(&c->cursors[i], &r->notes.changes, active_until(c, r));
             if (pass == 0 && c->cursors[i].last != NULL)
                 run_claims(c, r, &c->cursors[i]);
+            else if (pass == 1 && time_ms == INT64_MAX && c->cursors[i].last != NULL)
+                mark_overtaken(c, r);
             else if (pass == 1 && c->cursors[i].last == NULL)
                 stand_in(c, r);
         }

@@ -139,6 +139,30 @@ static bool check_moment(struct trial *t, struct judge *judge, const struct life
     return complete;
 }
 
+/* Without a moment, a range ends with its master's archive. It must not be older than the last moment that some master has archived. */
+static void check_all(struct trial *t, struct judge *judge)
+{
+    size_t count;
+    const struct life_moment *moments = life_moments(t->life, &count);
+    struct question q = {.until = until_time(INT64_MAX)};
+    uint64_t data[LIFE_RANGES] = {0};
+    struct verdict v;
+
+    if ((q.backup = sources_backup_before(t->catalog, t->owner, &q.until, 0)) == NULL)
+        return;
+    (void)verdict_at(judge, &q, &v);
+    (void)restore(t, &v.sources, data);
+    for (size_t range = 0; range < LIFE_RANGES; range++) {
+        const struct life_moment *m = moments + count - 1;
+
+        while (m > moments && m->data[range] != data[range] && !m->archived[range])
+            m--;
+        require(t, v.lacks.of_slot[range * LIFE_RANGE_SLOTS] != LACK_NONE || m->data[range] == data[range] || !m->archived[range],
+                "--until all lacks archived writes of a range", m->time_ms, (char[]){(char)('0' + range), '\0'});
+    }
+    sources_free(&v.sources);
+}
+
 static bool is_listed(const struct ranges *ranges, msec_t time_ms)
 {
     for (size_t i = 0; i < ranges->count; i++)
@@ -174,7 +198,29 @@ static void check_repository(struct trial *t, bool recovered)
     catalog_free(t->catalog);
 }
 
-/* Each life is judged by the repository that it has half way, and by the one at its end. */
+/* A master that no other has named in its archive yet is an owner of its own, about which the judge of the first is not asked. */
+static bool has_one_owner(const struct trial *t)
+{
+    for (size_t i = 0; i < t->catalog->owner_count; i++)
+        if (i != t->owner && t->catalog->owners[i].origin != CATALOG_DISCARDED)
+            return false;
+    return true;
+}
+
+static void check_end_of_archive(struct trial *t)
+{
+    struct judge *judge;
+
+    ck_assert_int_eq(catalog_read(life_repository(t->life), &t->catalog), OK);
+    t->owner = t->catalog->backups[0].owner;
+    judge = judge_new(t->catalog, t->owner);
+    if (has_one_owner(t))
+        check_all(t, judge);
+    judge_free(judge);
+    catalog_free(t->catalog);
+}
+
+/* Each life is judged by the repository that it has half way, and by the one at its end. The end of its archive is judged throughout. */
 static void check_lives(struct life_options options, uint64_t lives)
 {
     const char *wanted = getenv("CAIRN_LIVES");
@@ -184,6 +230,7 @@ static void check_lives(struct life_options options, uint64_t lives)
         t.life = life_new(t.seed, options);
         for (int event = 1; event <= EVENTS; event++) {
             life_go_on(t.life);
+            check_end_of_archive(&t);
             if (event == EVENTS / 2)
                 check_repository(&t, false);
         }
