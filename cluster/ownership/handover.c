@@ -127,6 +127,19 @@ bool handover_may_finish(const struct cluster *core, const struct handover *h)
     return handover_owners(core, h).mine == h->slot_count && !is_being_replaced(core, core->myself);
 }
 
+size_t handover_successors(const struct cluster *core)
+{
+    size_t count = 0;
+
+    for (size_t i = 1; i < core->node_count; i++) {
+        const struct node *n = core->nodes[i];
+
+        count += node_is_active_replica(n, core->myself) && !node_is(n, NODE_PFAIL | NODE_FAIL | NODE_NOFAILOVER) && n->repl_offset > 0 &&
+                 n->out != NULL && n->out->connected;
+    }
+    return count;
+}
+
 bool handover_claimed(const struct cluster *core, const struct handover *h)
 {
     return handover_owners(core, h).mine > 0;

@@ -65,6 +65,9 @@ bool handover_reserved(const struct cluster *core, uint64_t above);
 /* No claim of this node is open (claim.h): the next may be made, and writes to what was claimed let in. */
 bool handover_is_settled(const struct cluster *core);
 
+/* How many replicas of this node are up and could take over from it. A claim waits until so many have the keys. */
+size_t handover_successors(const struct cluster *core);
+
 /* Has the claim been made? The answer "no" binds: the driver gives the job up before it leaves. */
 bool handover_claimed(const struct cluster *core, const struct handover *h);
 

@@ -5,7 +5,7 @@
  * (2) A key is let in only while the job lives, which is looked at with the key's slot locked. A job dies once; what came is counted
  *     and dropped after that.
  * (3) The claim is made under the cluster service's lock, if the job lives, this node is a master that does not hand over, and
- *     the slots are still the source's; what it relies on is on stable storage, and with the replicas that are online.
+ *     the slots are still the source's; what it relies on is on stable storage, and with the replicas that are up.
  * (4) Writes to what was claimed wait until a majority of the masters has heard of it (cluster/ownership/claim.h).
  */
 #include <stdio.h>

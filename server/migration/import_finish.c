@@ -29,18 +29,44 @@ enum {
     RESERVE_MS = 2000, /* a claim waits so long for the one before it, and for its epoch */
     OFFER_MS = 100, /* or so long for the answer to an offer of this node: patience_ms */
     CONFIRM_MS = 1000, /* FINISH waits so long for a majority; the keeper waits on */
+    SUCCESSORS_LOOK_MS = 10,
 };
 
 /* ---- Waiting ---- */
+
+static void read_successors(void *context, struct cluster *core)
+{
+    *(size_t *)context = handover_successors(core);
+}
+
+/* A replica that has lost only its replication link would be elected without the keys. A synchronous shard elects only members. */
+static bool await_successors(struct moves *m, msec_t deadline_ms)
+{
+    size_t successors;
+
+    while (!moves_synchronous(m)) {
+        cluster_service_read(m->service, read_successors, &successors);
+        if (repl_acknowledging(node_replication(m->node)) >= successors)
+            break;
+        if (clock_steady_ms() >= deadline_ms || moves_stopping(m))
+            return false;
+        clock_nap_ms(SUCCESSORS_LOOK_MS);
+    }
+    return true;
+}
 
 enum err arrive_settle(struct moves *m, struct call *c, msec_t replicas_ms)
 {
     const struct journal *journal = node_journal(m->node);
     struct repl *repl = node_replication(m->node);
     lsn_t tail = journal->tail(journal->context);
+    msec_t deadline_ms;
 
     TRY(journal->sync(journal->context, tail));
-    if (!repl_all_have(repl, tail, clock_steady_ms() + replicas_ms))
+    deadline_ms = clock_steady_ms() + replicas_ms;
+    if (!await_successors(m, deadline_ms))
+        return reply_error(c, "ERR a replica of the target is not connected to it, and could take over without the keys");
+    if (!repl_all_have(repl, tail, deadline_ms))
         return reply_error(c, "ERR a replica of the target lags behind");
     return OK;
 }

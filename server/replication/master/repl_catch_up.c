@@ -86,3 +86,11 @@ bool repl_all_have(struct repl *r, lsn_t lsn, msec_t deadline_ms)
     }
     return true;
 }
+
+size_t repl_acknowledging(struct repl *r)
+{
+    struct repl_catch_up state = {.target = 0};
+
+    (void)count_lagging(r, &state);
+    return state.replicas;
+}

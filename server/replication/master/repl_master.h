@@ -42,6 +42,8 @@ enum err repl_wait(struct repl *r, struct call *c, const struct repl_wait *wante
  * Asks them. For threads that may wait.
  */
 bool repl_all_have(struct repl *r, lsn_t lsn, msec_t deadline_ms) WARN_UNUSED;
+/* How many replicas repl_all_have would wait for. */
+size_t repl_acknowledging(struct repl *r);
 
 /* A master that is about to stop waits for its replicas. Begins as {0}. */
 struct repl_catch_up {

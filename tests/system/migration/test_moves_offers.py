@@ -1,4 +1,4 @@
-"""A master that has offered slots keeps its config epoch until it has the answer, and their keys until the claim is settled."""
+"""The end of an atomic migration, from the source's offer until the claim is settled, while other things happen to both sides."""
 import time
 
 from harness.cluster import Cluster
@@ -19,6 +19,11 @@ def state_of(node: Server, operation: str) -> str:
 def await_export(node: Server) -> str:
     wait_until(lambda: state_of(node, "EXPORT") in ("success", "failed", "cancelled"), 60, "the migration ends")
     return state_of(node, "EXPORT")
+
+
+def offset_on_bus(observer: Server, name: str) -> int:
+    nodes = [dict(zip(node[::2], node[1::2])) for shard in must(observer, "CLUSTER", "SHARDS") for node in shard[3]]
+    return int(next((node[b"replication-offset"] for node in nodes if node[b"id"] == name.encode()), 0))
 
 
 def offer_to_slow_target(cluster: Cluster, source: Server, target: Server) -> None:
@@ -108,3 +113,29 @@ def _() -> None:
                 node.resume()
         wait_until(lambda: must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT) == 0, 30, "the copy is deleted")
         equal(must(target, "GET", "{b}"), b"1")
+
+
+@test("a migration waits for a replica of the target that could take over but is not connected, and fails if it loses its link at the end")
+def _() -> None:
+    with Cluster(3, **OPTIONS) as cluster:
+        source, target, _ = cluster.nodes
+        must(source, "SET", "{b}", 1)
+        must(target, "SET", "{c}", 1)
+        replica = add_replica(cluster, target)
+        wait_until(lambda: offset_on_bus(target, cluster.id_of(replica)) > 0, 30, "the target knows that its replica has a copy")
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 8000, "finish")
+        start(cluster, source, target, (SLOT, SLOT))
+        wait_until(lambda: "step=finish" in target.log_tail(10000), 30, "FINISH has arrived")
+        must(replica, "CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+        must(target, "CLIENT", "KILL", "TYPE", "replica")
+        wait_until(lambda: target.info("replication")["connected_slaves"] == "0", 30, "the link is down")
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
+        equal(await_export(source), "failed")
+        true("is not connected" in moves(source)[0]["message"], str(moves(source)))
+
+        start(cluster, source, target, (SLOT, SLOT))
+        time.sleep(0.5)                                       # it would have ended by now
+        equal(must(source, "GET", "{b}"), b"1")
+        must(replica, "CONFIG", "SET", "masteruser", "", "masterauth", "")
+        equal(await_export(source), "success")
+        equal(must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT), 1)
