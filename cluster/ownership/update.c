@@ -209,9 +209,20 @@ static struct node *heir_of(const struct cluster *c, const struct node *n)
     return NULL;
 }
 
-/* Keys of lost slots, which a replica of the claimant would lose. */
+/* Whether slots are arriving in this shard. On a replica, those that its master is deleting have both marks. */
+static bool imports_slots(const struct cluster *c)
+{
+    for (unsigned byte = 0; byte < SLOT_BYTES && c->ownership->arriving_count > 0; byte++)
+        if ((c->ownership->arriving[byte] & ~c->dropping[byte]) != 0)
+            return true;
+    return false;
+}
+
+/* Keys of lost slots, or of a running import, which a replica of the claimant would lose. */
 static bool keeps_keys(const struct cluster *c)
 {
+    if (imports_slots(c))
+        return true;
     if (!node_is_master(c->myself))
         return false;
     for (unsigned s = 0; s < SLOTS && c->migrating_count + c->importing_count > 0; s++)

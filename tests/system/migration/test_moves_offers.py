@@ -33,8 +33,8 @@ def offer_to_slow_target(cluster: Cluster, source: Server, target: Server) -> No
     wait_until(lambda: "step=finish" in target.log_tail(10000), 30, "FINISH has arrived")
 
 
-def add_circle_test(size: int) -> None:
-    @test(f"{size} masters that hand over slots to each other in a circle at the same moment all succeed")
+def add_circle_test(size: int, count: int) -> None:
+    @test(f"{size} masters that each hand over {count} slots in a circle at the same moment all succeed")
     def _() -> None:
         with Cluster(3, **OPTIONS) as cluster:
             fill(cluster, 600)
@@ -42,7 +42,7 @@ def add_circle_test(size: int) -> None:
             for node in circle:
                 must(node, "DEBUG", "SLOT-MIGRATION-DELAY", 8000, "finish")
             for i, node in enumerate(circle):
-                start(cluster, node, circle[(i + 1) % size], (FIRST_SLOTS[i], FIRST_SLOTS[i] + 1000))
+                start(cluster, node, circle[(i + 1) % size], (FIRST_SLOTS[i], FIRST_SLOTS[i] + count - 1))
             wait_until(lambda: all("step=finish" in node.log_tail(10000) for node in circle), 30, "every master has offered its slots")
             for node in circle:
                 must(node, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
@@ -52,8 +52,9 @@ def add_circle_test(size: int) -> None:
             equal(whole(cluster), before)
 
 
-add_circle_test(2)
-add_circle_test(3)
+add_circle_test(2, 1000)
+add_circle_test(3, 1000)
+add_circle_test(2, 5461)                                      # all that the first master has
 
 
 @test("an import waits until the target of the node's own migration has answered")
