@@ -104,13 +104,15 @@ static enum err newest_of(const struct catalog *c, const struct known *k, int64_
 {
     size_t owner = CATALOG_NONE;
 
-    for (size_t i = 0; i < k->count && k->group.id[0] == '\0' && owner == CATALOG_NONE; i++)
+    for (size_t i = 0; i < k->count && owner == CATALOG_NONE; i++)
         TRY(owners_of_link(c, k->links[i], &owner));
     for (size_t i = c->backup_count; i-- > 0;) {
         const struct catalog_backup *b = &c->backups[i];
 
         if (b->damage != NULL || b->superseded || c->owners[b->owner].origin == CATALOG_DISCARDED)
             continue;
+        if (owner != CATALOG_NONE && c->owners[owner].newest != NULL && b->owner != owner)
+            continue; /* copies of the machines have the same ids and addresses */
         if (k->group.id[0] != '\0' ? strcmp(b->settings.group_id, k->group.id) == 0 : b->owner == owner || is_of(&b->manifest, k)) {
             *time_ms = b->manifest.time_ms;
             return OK;
