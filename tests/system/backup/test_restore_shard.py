@@ -7,6 +7,7 @@ import shutil
 from harness import dump
 from harness.cluster import Cluster, cli, take_all_slots
 from harness.in_sync import ask, field, wait_field, wait_in_sync
+from harness.moving import move
 from harness.regions import RegionCluster
 from harness.replicas import offset, wait_caught_up
 from harness.restoring import KEYS, content, everywhere, restored_content
@@ -77,6 +78,31 @@ def _() -> None:
         archived(*cluster.nodes[:3])
         for until in ("latest", "all"):
             equal(dump.differences(content(cluster.nodes), restored_content(repository, f"--until={until}")), [], until)
+
+
+@test("--until latest works when a lost master's slots were restored from the backup of a master that still runs", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        seed, former = cluster.nodes[:2]
+        everywhere(cluster.nodes, [("SET", key, "backed up") for key in KEYS])
+        repository.backup(seed)
+        lost = cluster.add_server()
+        ask(lost, "CLUSTER", "MEET", "127.0.0.1", seed.port)
+        cluster.wait_ok()
+        move(cluster, former, lost, (6000, 8000))
+        archived(seed, former)
+        lose(cluster, lost)
+        text = repository.run("restore", "--rejoin", f"--port={seed.port}", "latest", temporary_folder())
+        restored = follow_steps(cluster, text, **archiving(repository))
+        repository.backup(seed)
+        everywhere(cluster.nodes, [("SET", key, "later") for key in KEYS])
+        archived(*cluster.nodes)
+        wanted = content(cluster.nodes)
+        former.stop()
+        archived(restored)
+    equal(dump.differences(wanted, restored_content(repository, "--until=latest")), [])
 
 
 @test("restore --rejoin finds a lost shard after a failover, leaves out its moved slots, and refuses while it has a node", seconds=240)
