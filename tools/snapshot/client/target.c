@@ -25,6 +25,7 @@ struct target_node {
     struct link *link;
     msec_t used_ms;
     struct buf requests; /* of the batch */
+    uint64_t evicted;    /* its evicted_keys before the first key was sent */
 };
 
 struct target {
@@ -36,6 +37,8 @@ struct target {
     size_t count;
     uint16_t owner[SLOTS];       /* index of a node */
     struct target_figures figures;
+    size_t watched; /* the nodes whose evictions are counted */
+    bool was_empty;
 };
 
 /* ---- Nodes ---- */
@@ -215,6 +218,43 @@ enum err target_select(struct target *t, uint64_t db)
     TRY(node_revive(t, &t->nodes[0]));
     t->db = db;
     return send_select(t);
+}
+
+/* ---- Evictions ---- */
+
+static enum err read_evicted(struct target *t, size_t node, uint64_t *out)
+{
+    struct answer info;
+
+    TRY(node_revive(t, &t->nodes[node]));
+    TRY(link_ask(t->nodes[node].link, &info, "INFO", "stats"));
+    *out = strtoull(answer_info(&info, "evicted_keys"), NULL, 10);
+    answer_free(&info);
+    return OK;
+}
+
+enum err target_watch_evictions(struct target *t)
+{
+    TRY(target_is_empty(t, &t->was_empty));
+    for (t->watched = 0; t->watched < t->count; t->watched++)
+        TRY(read_evicted(t, t->watched, &t->nodes[t->watched].evicted));
+    return OK;
+}
+
+enum err target_check_evictions(struct target *t)
+{
+    uint64_t total = 0, evicted;
+
+    for (size_t i = 0; i < t->watched; i++) {
+        TRY(read_evicted(t, i, &evicted));
+        total += evicted > t->nodes[i].evicted ? evicted - t->nodes[i].evicted : 0;
+    }
+    if (total > 0 && t->was_empty)
+        return err_set(ERR_INVALID, "the target has evicted %" PRIu64 " keys, so it does not have all the data: raise its limit, empty it "
+                                    "and run the command again", total);
+    if (total > 0)
+        fprintf(stderr, "warning: the target has evicted %" PRIu64 " keys meanwhile, which may include new ones\n", total);
+    return OK;
 }
 
 /* ---- Keys ---- */

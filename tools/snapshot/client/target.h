@@ -15,6 +15,13 @@ void target_close(struct target *t); /* accepts NULL */
 /* Calls `visit` with a connection to the server, or to each master of the cluster including those without slots, until it fails. */
 enum err target_each_master(struct target *t, void *context, enum err (*visit)(void *context, struct link *master)) WARN_UNUSED;
 
+/*
+ * A server at its limit accepts keys and evicts them again. After target_watch_evictions, target_check_evictions fails if a target that
+ * was empty has evicted keys since. For any other it prints a warning, because those may have been keys of its clients.
+ */
+enum err target_watch_evictions(struct target *t) WARN_UNUSED;
+enum err target_check_evictions(struct target *t) WARN_UNUSED;
+
 /* Database db from here on; a cluster has 0 only. */
 enum err target_select(struct target *t, uint64_t db) WARN_UNUSED;
 

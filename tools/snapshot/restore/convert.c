@@ -224,6 +224,8 @@ static enum err import_all(struct helper *h)
     TRY(keys_count(c.from, &progress.total));
     TRY(target_open(&asked, &c.to));
     e = target_is_empty(c.to, &c.rows);
+    if (e == OK)
+        e = target_watch_evictions(c.to);
     progress_start(&progress);
     if (e == OK)
         e = keys_copy(&c);
@@ -232,6 +234,8 @@ static enum err import_all(struct helper *h)
            done.kept > 0 ? " (--replace overwrites them)" : "");
     if (e == OK)
         e = functions_load(&functions, c.to, key_replace);
+    if (e == OK)
+        e = target_check_evictions(c.to);
     functions_free(&functions);
     target_close(c.to);
     return e;

@@ -60,6 +60,8 @@ static enum err restore_keys(const struct repository *r, const struct plan *plan
         target_close(c.to);
         return err_set(ERR_EXISTS, "the target holds keys, so nothing was restored: empty it, or use --keys '*' to add to them");
     }
+    if (e == OK)
+        e = target_watch_evictions(c.to);
     progress_start(&progress);
     if (e == OK)
         e = keys_copy_sources(&c, &from);
@@ -68,6 +70,8 @@ static enum err restore_keys(const struct repository *r, const struct plan *plan
            progress_stop(&progress), (unsigned long long)done.kept, done.kept > 0 ? " (--replace overwrites them)" : "");
     if (e == OK)
         e = functions_load(&functions, c.to, key_replace || into_empty);
+    if (e == OK)
+        e = target_check_evictions(c.to);
     if (e == OK && c.functions != NULL)
         modes_compare(&plan->sources, c.to);
     functions_free(&functions);
