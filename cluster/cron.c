@@ -17,6 +17,7 @@
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
+#include "cluster/ownership/departure.h"
 #include "cluster/ownership/update.h"
 #include "cluster/placement/spread.h"
 #include "cluster/step_priv.h"
@@ -107,6 +108,7 @@ void cron_tick(struct cluster *c)
     handshake_watch_master(c);
     handshake_follow_address(c);
     claim_tick(c);
+    departure_tick(c);
     resign_tick(c);
     manual_tick(c);
     migration_tick(c);

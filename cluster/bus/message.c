@@ -291,7 +291,7 @@ void message_send_slots(struct cluster *c, struct node *to, const struct node *s
     struct codec_update body = {.config_epoch = subject->config_epoch, .slots = slots};
     struct buf b = {0};
 
-    if (!node_reachable(to) || subject->open_count > 0) /* it yields to what we do not know: it speaks for itself (claim.h) */
+    if (!node_reachable(to))
         return;
     memcpy(body.id, subject->id, sizeof body.id);
     begin(c, &b, CODEC_UPDATE, 0, NULL);
@@ -303,6 +303,8 @@ void message_send_update(struct cluster *c, struct node *to, const struct node *
 {
     uint8_t claimed[SLOT_BYTES];
 
+    if (subject->open_count > 0) /* it yields to what we do not know: it speaks for itself (claim.h) */
+        return;
     for (size_t i = 0; i < SLOT_BYTES; i++) /* a mark belongs to the owner, so no other node's bit is cut */
         claimed[i] = (uint8_t)(subject->slots[i] & ~c->unclaimed[i]);
     message_send_slots(c, to, subject, claimed);

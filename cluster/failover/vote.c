@@ -19,6 +19,7 @@
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
+#include "cluster/ownership/departure.h"
 #include "cluster/ownership/missed_claim.h"
 
 /* Rule 2. */
@@ -57,7 +58,8 @@ static const char *refusal(const struct cluster *c, const struct node *candidate
 {
     const struct node *master = candidate->master;
 
-    if (!node_is_voter(c->myself) || c->yielded)
+    /* A source whose last slots have gone to the master's open claim is still a voter for a candidate that has not heard that claim. */
+    if ((!node_is_voter(c->myself) && (master == NULL || !departure_retains_claim(c, master))) || c->yielded)
         return "this node has no vote";
     if (node_is_master(candidate) || master == NULL)
         return "it is a master, or its master is not known";

@@ -62,8 +62,10 @@ void slots_assign(struct cluster *c, slot_t slot, struct node *n)
         return;
     }
     slots_unassign(c, slot);
-    if (n == c->myself && slots_retained(c, slot)) /* an operator gives it back, with all its keys */
+    if (n == c->myself && slots_retained(c, slot)) { /* it comes back with its keys */
+        slots_set_departing(c, slot, false);
         slots_set_dropping(c, slot, false);
+    }
     /* Its first slot, in a cluster that keeps replicas: replicas may migrate to it. */
     if (n->slot_count == 0 && any_master_has_replicas(c))
         n->flags |= NODE_MIGRATE_TO;
@@ -163,7 +165,7 @@ bool slots_set_bit(uint8_t bits[SLOT_BYTES], unsigned *count, slot_t slot, bool 
 
 void slots_set_dropping(struct cluster *c, slot_t slot, bool dropping)
 {
-    if (!dropping && slots_retained(c, slot))
+    if (!dropping && bit_get(c->dropping, slot)) /* nothing is retained any more */
         slots_set_departing(c, slot, false);
     if (slots_set_bit(c->dropping, &c->dropping_count, slot, dropping))
         cluster_changed(c);

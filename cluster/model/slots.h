@@ -46,7 +46,7 @@ void slots_set_departing(struct cluster *c, slot_t slot, bool departing);
 /* The slot has gone to another node, but its keys may not be deleted yet (ownership/departure.h). */
 static inline bool slots_retained(const struct cluster *c, slot_t slot)
 {
-    return bit_get(c->departing, slot) && bit_get(c->dropping, slot);
+    return bit_get(c->departing, slot) && c->owner[slot] != c->myself;
 }
 
 /* The job that offers the departing slot is running in this process. That ends when the slot stays or changes hands. */

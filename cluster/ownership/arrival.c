@@ -41,6 +41,7 @@ void arrival_begin(struct cluster *c, const slot_t *slots, size_t count)
         if (is_leaving_master(c, slots[i]))
             slots_set_unclaimed(c, slots[i], true);
         slots_set_importing(c, slots[i], NULL); /* the keys that arrive are not served, even after ASKING */
+        slots_set_departing(c, slots[i], false);
         arrival_set(c, slots[i], true);
     }
 }

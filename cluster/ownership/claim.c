@@ -119,8 +119,15 @@ void claim_begin(struct cluster *c)
     settle(c); /* there may be no other master */
 }
 
-void claim_on_header(struct cluster *c, const struct node *n, const struct codec_header *h, const struct open_claim *open)
+void claim_on_header(struct cluster *c, struct node *n, const struct codec_header *h, const struct open_claim *open)
 {
+    const bool is_first = h->config_epoch > n->claim_epoch; /* a later message of this epoch may be older than the news of its end */
+
+    if (is_first)
+        n->claim_epoch = h->config_epoch;
+    for (unsigned s = 0; s < SLOTS && is_first && open->slots != NULL; s++) /* a source takes back what is still its own here */
+        if (bit_get(open->slots, s) && c->owner[s] == n)
+            claim_open(c, (slot_t)s, open->basis);
     if (open->slots == NULL && n->open_count > 0 && h->config_epoch >= n->config_epoch) /* not one from before */
         claim_forget_all(c, n);
 }

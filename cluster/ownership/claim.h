@@ -43,7 +43,7 @@ void claim_load_basis(struct cluster *c, uint64_t basis);
 void claim_begin(struct cluster *c);
 
 /* What master n says of its claim, behind update_claim. */
-void claim_on_header(struct cluster *c, const struct node *n, const struct codec_header *h, const struct open_claim *open);
+void claim_on_header(struct cluster *c, struct node *n, const struct codec_header *h, const struct open_claim *open);
 
 /* A PONG came, on our own link. */
 void claim_on_pong(struct cluster *c, struct node *n, const struct link *l, const struct codec_header *h);

@@ -2,11 +2,12 @@
  * departure.h - slots that this node offers to the target of an atomic migration.
  *
  *   none --departure_offer--> offered --a claim--> retained --departure_on_header--> dropping --DROPPED--> none
+ *                                |                     '--departure_tick: the target has failed--> claimed back
  *                                '--departure_withdraw--> none
  *
  * The target's claim is open at first (claim.h), and yields if a replica of this node is elected meanwhile. That replica must still have
  * the keys then. So they are *retained* until the new owner itself says that its claim is settled; an UPDATE from another node cannot say
- * that. A retained slot is both departing and dropping, also in nodes.conf.
+ * that. A retained slot is one that is still departing, also in nodes.conf, but has another owner.
  */
 #ifndef CAIRN_CLUSTER_OWNERSHIP_DEPARTURE_H
 #define CAIRN_CLUSTER_OWNERSHIP_DEPARTURE_H
@@ -22,13 +23,16 @@ void departure_offer(struct cluster *c, const struct node *target, const slot_t 
 /* The job has ended without a claim by its target. Slots that another node has claimed meanwhile remain retained. */
 void departure_withdraw(struct cluster *c, const slot_t *slots, size_t count);
 
-/* The slot is about to go to another node, and is marked as dropping if its keys here are copies. */
-void departure_on_claim(struct cluster *c, slot_t slot);
-
 /* On a replica that takes over. It retains what its master had lost, if the new owner's claim is open or that node is failing. */
 void departure_on_promotion(struct cluster *c);
 
 /* Master n itself says that these are its slots, after update_claim. The retained keys of those that it has for sure are deleted. */
 void departure_on_header(struct cluster *c, const struct node *n, const struct open_claim *open, const uint8_t *slots);
+
+/* Whether the target has an open claim, and this node retains all its slots. The target's successor can then do without them. */
+bool departure_retains_claim(const struct cluster *c, const struct node *target);
+
+/* Claims retained slots back, openly, if their target has failed and its successor does not have them (docs/internals/cluster.md, C8). Cron. */
+void departure_tick(struct cluster *c);
 
 #endif

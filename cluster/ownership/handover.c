@@ -10,6 +10,7 @@
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/state.h"
 #include "cluster/model/node.h"
+#include "cluster/model/slots.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/ledger_rules.h"
@@ -31,6 +32,7 @@ struct handover_owners handover_owners(const struct cluster *core, const struct 
     for (size_t i = 0; i < h->slot_count; i++) {
         const struct node *owner = core->owner[h->slots[i]];
 
+        o.retained += slots_retained(core, h->slots[i]);
         if (owner == core->myself) {
             o.mine++;
             o.epoch = owner->config_epoch;
@@ -95,15 +97,20 @@ bool handover_is_offering(const struct cluster *core)
     return epoch_is_held(core);
 }
 
+bool handover_may_take_epoch(const struct cluster *core)
+{
+    if (!node_is_master(core->myself) || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_CLAIM_CUT_OFF) == 0))
+        return false;
+    return !handover_is_early(core) && !is_being_replaced(core, core->myself);
+}
+
 bool handover_may_claim(const struct cluster *core, const struct handover *h, uint64_t source_epoch)
 {
     const struct node *source = node_find(core, h->source);
 
     if (source != NULL && (epoch_is_of_later_block(source->config_epoch, source_epoch) || is_being_replaced(core, source)))
         return false;
-    if (!node_is_master(core->myself) || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_CLAIM_CUT_OFF) == 0))
-        return false;
-    if (handover_is_early(core) || is_being_replaced(core, core->myself))
+    if (!handover_may_take_epoch(core))
         return false;
     for (size_t i = 0; i < h->slot_count; i++)
         if ((!is(core->owner[h->slots[i]], h->source) && (core->planted_bugs & CLUSTER_BUG_CLAIM_OF_OTHERS) == 0) ||

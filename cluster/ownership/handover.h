@@ -18,6 +18,7 @@ struct handover {
 /* Whose the job's slots are by this node's map. */
 struct handover_owners {
     size_t mine, targets, others; /* others: or nobody's; a target that asks counts its own as mine */
+    size_t retained;              /* of targets and others: the claim is not known to be settled (departure.h) */
     uint64_t epoch;               /* config epoch of mine */
     uint64_t current;             /* the cluster's */
 };
@@ -47,6 +48,9 @@ bool handover_is_early(const struct cluster *core);
 
 /* Whether the second reason holds. Masters that move slots in a circle wait for each other then, until one withdraws its offer. */
 bool handover_is_offering(const struct cluster *core);
+
+/* The part of handover_may_claim that is about this node alone. */
+bool handover_may_take_epoch(const struct cluster *core);
 
 /*
  * May they be claimed now? Only while they are the source's and marked as arriving, and only by a master that a majority has heard lately:

@@ -6,6 +6,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/model/node.h"
+#include "cluster/ownership/departure.h"
 #include "cluster/sync/sync_shard.h"
 
 /*
@@ -20,6 +21,8 @@ static void reported_slots(const struct cluster *c, const struct node *candidate
 
     for (unsigned byte = 0; byte < SLOT_BYTES; byte++)
         out[byte] = with_doubtful ? master->slots[byte] : (uint8_t)(master->slots[byte] & ~c->unclaimed[byte]);
+    for (unsigned byte = 0; byte < SLOT_BYTES && master->open_count > 0; byte++)
+        out[byte] &= (uint8_t)~c->claimed[byte];
 }
 
 static bool lacks_slots(const uint8_t *slots, const struct codec_header *h)
@@ -61,7 +64,7 @@ static bool needs_update(const struct cluster *c, const struct node *candidate, 
 
     if (lacks_epoch && candidate->sync.capable) /* a member of a synchronous shard has every committed write */
         return true;
-    if (!node_is_voter(c->myself) || !node_is_master(master))
+    if ((!node_is_voter(c->myself) && master->open_count == 0) || !node_is_master(master)) /* a source may have given all away */
         return false;
     return (lacks_slots(slots, h) ? may_get_slots(master, h) : lacks_epoch) && !claims_lost_slots(c, master, h);
 }
@@ -71,6 +74,9 @@ void missed_claim_on_request(struct cluster *c, struct node *candidate, const st
     uint8_t slots[SLOT_BYTES];
 
     if (candidate->master == NULL || candidate->master->config_epoch < h->config_epoch)
+        return;
+    /* An UPDATE cannot carry an open claim. Only its source may leave the slots out, because it can take them back (departure.h). */
+    if (candidate->master->open_count > 0 && !departure_retains_claim(c, candidate->master))
         return;
     reported_slots(c, candidate, h, slots);
     if (needs_update(c, candidate, h, slots))

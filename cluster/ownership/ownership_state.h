@@ -20,7 +20,7 @@ struct ownership_state {
     msec_t offered_at;     /* when this node last offered slots */
     bool awaits_heir;      /* the last slot of this shard has gone to an open claim, and this node follows who settles it */
     slot_t last_slot;
-    struct {               /* replica: the marks of its master: inherit.h */
+    struct { /* replica: the marks of its master: inherit.h */
         struct node *migrating[SLOTS], *importing[SLOTS];
         unsigned migrating_count, importing_count;
         uint8_t taken[SLOT_BYTES];

@@ -30,7 +30,6 @@
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
-#include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/ledger_rules.h"
@@ -151,7 +150,6 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         slots_set_migrating(c, slot, NULL);
     if (c->importing[slot] != NULL)
         slots_set_importing(c, slot, claim->s);
-    departure_on_claim(c, slot);
     slots_assign(c, slot, claim->s);
     if (is_open(claim, slot))
         claim_open(c, slot, claim->open->basis); /* durably: the answer is a promise */
@@ -200,8 +198,7 @@ void update_follow_grand(struct cluster *c)
     role_follow(c, grand);
 }
 
-/* Who took over from this master by a failover. */
-static struct node *heir_of(const struct cluster *c, const struct node *n)
+struct node *update_heir_of(const struct cluster *c, const struct node *n)
 {
     for (size_t i = 0; i < c->node_count; i++)
         if (c->nodes[i] != n && node_is_master(c->nodes[i]) && c->nodes[i]->slot_count > 0 && node_same_shard(c->nodes[i], n))
@@ -259,7 +256,7 @@ static struct node *new_master(const struct cluster *c, const struct claim *clai
         return claim->s; /* a synchronous shard has one master, even if the rival does not know of all its slots */
     if (claim->taken == 0 || claim->my_master->slot_count > 0)
         return NULL;
-    if ((heir = heir_of(c, claim->my_master)) != NULL)
+    if ((heir = update_heir_of(c, claim->my_master)) != NULL)
         return heir;
     if (keeps_keys(c) || (!follows_last_slot(c) && claim->claimed != claim->taken))
         return NULL;
@@ -321,7 +318,7 @@ void update_claim(struct cluster *c, struct node *s, uint64_t epoch, const struc
         for (unsigned slot = byte * 8; slot < byte * 8 + 8; slot++) {
             if (bit_get(slots, slot))
                 claim_slot(c, &claim, (slot_t)slot);
-            else if (c->owner[slot] == s)
+            else if (c->owner[slot] == s && (open != NULL || !bit_get(c->claimed, slot))) /* an UPDATE leaves out open claims */
                 slots_set_unclaimed(c, (slot_t)slot, true);
         }
     }

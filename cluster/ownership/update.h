@@ -34,6 +34,9 @@ void update_joined_shard(struct cluster *c, struct node *n);
 /* Master n itself says that these are its slots. If it has settled the claim that took this shard's last slot, this node follows it. */
 void update_follow_heir(struct cluster *c, struct node *n, const struct open_claim *open, const uint8_t *slots);
 
+/* Who has taken over from this master by a failover; NULL: nobody. */
+struct node *update_heir_of(const struct cluster *c, const struct node *n);
+
 /* A replica whose master is a replica now follows that one's master: also a master that had no slots to lose. Cron. */
 void update_follow_grand(struct cluster *c);
 

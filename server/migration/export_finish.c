@@ -27,6 +27,7 @@ enum {
     FINISH_MS = 10000,
     RETRY_MS = 200,
     UNHEARD_TIMEOUTS = 3, /* x node timeout: for the news of a claim */
+    SETTLE_TIMEOUTS = 4,  /* x node timeout: for the failover of a target, after which the slots may be taken back */
 };
 
 void depart_pass_slots(struct depart *d)
@@ -224,6 +225,17 @@ static bool confirm(struct depart *d)
     return true;
 }
 
+/* Clients go to the target already. But if it fails before its claim is settled, the core takes the slots back and the job has failed. */
+static enum err await_settled(struct depart *d)
+{
+    const msec_t end_ms = clock_steady_ms() + SETTLE_TIMEOUTS * config_int(node_config(d->node), "cluster-node-timeout");
+    struct handover_owners o;
+
+    while ((o = owners(d)).retained > 0 && !moves_stopping(d->m) && clock_steady_ms() < end_ms)
+        clock_nap_ms(1);
+    return o.mine == 0 ? OK : err_set(ERR_INVALID, "the target failed before its claim was settled, and the slots have come back");
+}
+
 /* Known to the core, durably: if the slots are claimed from now on, what is here are copies. */
 static void offer(struct depart *d, enum cluster_event_type type)
 {
@@ -268,5 +280,5 @@ enum err depart_hand_over(struct depart *d)
     }
     depart_unmark(d);
     atomic_store(&d->v->pause_us, (uint64_t)(clock_us(CLOCK_MONOTONIC) - from));
-    return verdict == HANDOVER_CLAIMED ? OK : e;
+    return verdict == HANDOVER_CLAIMED ? await_settled(d) : e;
 }

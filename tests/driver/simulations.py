@@ -166,6 +166,7 @@ RUNS = [
     Run("a target that has voted for the source's replica does not claim the slots", "--moving --seed 212030"),
     Run("a replaced master that has just started resolves no collision of epochs", "--moving --seed 401795"),
     Run("a source keeps its keys while the target's claim can yield to its replica", "--moving --seed 408739"),
+    Run("an UPDATE from the source does not take an open claim from the target's replica", "--moving --seed 600159"),
     Run("a node that has missed a replaced master's import accepts it in the end", "--regions --seed 400583"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
     # These seeds have found faults of the checker.

@@ -2,12 +2,14 @@
 import time
 
 from harness.cluster import Cluster
-from harness.moving import fill, moves, start, whole
+from harness.moving import fill, moves, ranges_of, start, whole
 from harness.moving_replicas import OPTIONS, SLOT, add_replica
+from harness.netns import Network
 from harness.replicas import wait_caught_up
 from harness.resp import encode
 from harness.runner import equal, test, true
 from harness.server import Server, must, wait_until
+from harness.shards import pairs, ready
 
 FIRST_SLOTS = (0, 5461, 10923)                                # of the three masters
 
@@ -100,8 +102,9 @@ def _() -> None:
             for node in others:
                 node.pause()
             must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
-            equal(await_export(source), "success")
-            wait_until(lambda: str(SLOT) in cluster.table(replica)[target_id]["slots"], 30, "the replica has heard the claim")
+            wait_until(lambda: all(str(SLOT) in cluster.table(node)[target_id]["slots"] for node in (source, replica)), 30,
+                       "the source's shard has heard the claim")
+            true(state_of(source, "EXPORT") != "success", "the migration has not ended")
             source.restart(kill=True)
             wait_caught_up(replica, source)
             time.sleep(0.5)                                   # a deletion would have happened by now
@@ -140,3 +143,24 @@ def _() -> None:
         must(replica, "CONFIG", "SET", "masteruser", "", "masterauth", "")
         equal(await_export(source), "success")
         equal(must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT), 1)
+
+
+@test("the slots come back, and the target is replaced, when it dies after a claim that only the source has heard", seconds=240)
+def _() -> None:
+    with Network(8) as net, Cluster(8, replicas=1, network=net, enable_debug_command="yes", cluster_node_timeout="4000") as cluster:
+        ready(cluster)
+        (source, _), (target, successor), *_ = pairs(cluster)
+        key = cluster.tags_of(source)[0]
+        slot = must(source, "CLUSTER", "KEYSLOT", key)
+        must(source, "SET", key, 1)
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 30000, "reserved")
+        start(cluster, source, target, (slot, slot))
+        wait_until(lambda: "step=reserved" in target.log_tail(10000), 30, "the target is about to claim the slot")
+        for node in set(cluster.nodes) - {source, target}:
+            net.cut(node, target)
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
+        wait_until(lambda: not any(first <= slot <= last for first, last in ranges_of(cluster, source)), 30, "the source hears the claim")
+        target.kill()
+        equal(await_export(source), "failed")
+        wait_until(lambda: all(cluster.info(node)["cluster_state"] == "ok" for node in (source, successor)), 60, "the cluster serves")
+        equal(must(source, "INCR", key), 2)

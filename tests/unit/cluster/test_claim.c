@@ -535,6 +535,40 @@ START_TEST(retained__keys_of_the_last_slot_keep_the_source_a_master_until_the_cl
 }
 END_TEST
 
+START_TEST(retained__slots_are_claimed_back_when_the_successor_of_the_target_leaves_them_out)
+{
+    struct town t;
+
+    lose_to_open_claim(&t);
+    node_set_flags(t.l.core, lab_node(&t.l, t.d), NODE_FAIL, 0);
+    lab_ticks_alive(&t.l, 5 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.r, t.e}, 3);
+    ck_assert_ptr_eq(t.l.core->owner[offered_slot], lab_node(&t.l, t.d));
+    memcpy(lab_node(&t.l, t.e)->shard_id, lab_node(&t.l, t.d)->shard_id, CLUSTER_ID_SIZE);
+    bit_clear(t.d->slots, offered_slot); /* as e knows them */
+    scene_wins(&t.l, t.e, 9);
+    ck_assert_ptr_eq(t.l.core->owner[offered_slot], lab_node(&t.l, t.d));
+    t.c->current_epoch = t.e->current_epoch = 5000; /* so an epoch of the next block is reserved */
+    lab_ticks_alive(&t.l, LAB_TIMEOUT_MS / 2, (struct peer *[]){t.c, t.r, t.e}, 3);
+    ck_assert_ptr_eq(t.l.core->owner[offered_slot], t.l.core->myself);
+    ck_assert(!cluster_slot_dropping(t.l.core, offered_slot) && epoch_is_of_later_block(t.l.core->myself->config_epoch, 8));
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(claim__of_a_slot_that_is_still_the_claimant_s_here_is_open_too)
+{
+    struct town t;
+
+    scene_open_town(&t);
+    hear_open_claim(&t, 10001, 1001, 8);
+    ck_assert(bit_get(t.l.core->claimed, 10001)); /* so no UPDATE from here passes it on as settled */
+    lab_say(&t.l, t.d, CODEC_PING);
+    hear_open_claim(&t, 10001, 1001, 8); /* from the other link */
+    ck_assert(!bit_get(t.l.core->claimed, 10001));
+    lab_close(&t.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -564,5 +598,7 @@ int main(void)
     tcase_add_test(tests, retained__keys_stay_when_an_operator_gives_the_slot_back);
     tcase_add_test(tests, claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_by_a_takeover);
     tcase_add_test(tests, retained__keys_of_the_last_slot_keep_the_source_a_master_until_the_claim_is_settled);
+    tcase_add_test(tests, retained__slots_are_claimed_back_when_the_successor_of_the_target_leaves_them_out);
+    tcase_add_test(tests, claim__of_a_slot_that_is_still_the_claimant_s_here_is_open_too);
     return suite_run("claim", tests);
 }
