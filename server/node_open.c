@@ -95,6 +95,10 @@ static enum err lock_directory(struct node *n)
     bool unfinished;
 
     TRY(folder_make(n->dir, 0755));
+    /* Before the lock file is made, because that restore needs an empty folder (tools/snapshot/restore/place.c). */
+    TRY(folder_has(n->dir, "restore.unfinished", &unfinished));
+    if (unfinished)
+        return err_set(ERR_INVALID, "a restore to %s was interrupted: run cairn-snapshot restore again", n->dir);
     vfs_path(path, n->dir, "cairn.lock");
     n->lock_fd = open(path, O_CREAT | O_RDWR | O_CLOEXEC, 0644);
     if (n->lock_fd < 0)
@@ -105,9 +109,6 @@ static enum err lock_directory(struct node *n)
             return err_set(ERR_IO, "another process uses the directory %s", n->dir);
         usleep(LOCK_PAUSE_US);
     }
-    TRY(folder_has(n->dir, "restore.unfinished", &unfinished)); /* tools/snapshot/restore/place.c */
-    if (unfinished)
-        return err_set(ERR_INVALID, "a restore to %s was interrupted: run cairn-snapshot restore again", n->dir);
     return lock_log(n) == ERR_AGAIN ? ERR_AGAIN : OK; /* open_data creates a missing folder, and reports other errors */
 }
 

@@ -212,8 +212,7 @@ def _() -> None:
         raise AssertionError("a server started with half a backup")
     except DidNotStart as e:
         true("was interrupted: run cairn-snapshot restore again" in str(e), str(e))
-    for name in ("server.log", "cairn.lock"):
-        os.unlink(os.path.join(restored.folder, name))
+    os.unlink(restored.log_path)                              # the test's own file
     repository.run("restore", "latest", restored.folder)
     with restored.start():
         equal(digest(restored), wanted)
