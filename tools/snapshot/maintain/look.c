@@ -192,9 +192,9 @@ static void verify_manifest(struct verify *v, const struct manifest *m)
     for (size_t i = 0; i < m->count; i++)
         for (size_t k = 0; k < m->nodes[i].count; k++) {
             const struct manifest_file *f = &m->nodes[i].files[k];
-            const struct repository_file *there = repository_find_listed(v->repository, f);
+            struct repository_file there;
 
-            if (there != NULL && there->bytes == repository_file_bytes(v->repository, f->bytes))
+            if (repository_locate(v->repository, f, &there) && there.bytes == repository_file_bytes(v->repository, f->bytes))
                 continue;
             (void)err_set(ERR_CORRUPT, "backup %s cannot be restored: its file %s (%s) is missing or has been replaced",
                           m->name, f->path, f->id);

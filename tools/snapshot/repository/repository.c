@@ -222,6 +222,23 @@ const struct repository_file *repository_find_listed(const struct repository *r,
     return NULL;
 }
 
+bool repository_locate(const struct repository *r, const struct manifest_file *listed, struct repository_file *out)
+{
+    const struct repository_file *known = repository_find_listed(r, listed);
+    int fd;
+
+    if (known != NULL) {
+        *out = *known;
+        return true;
+    }
+    *out = (struct repository_file){.sum = listed->sum, .bytes = repository_file_bytes(r, listed->bytes)};
+    memcpy(out->id, listed->id, sizeof out->id);
+    if (repository_file_open(r, out, &fd) != OK)
+        return false;
+    close(fd);
+    return true;
+}
+
 const char *repository_file_name(const struct repository_file *f, char out[REPOSITORY_NAME_MAX])
 {
     snprintf(out, REPOSITORY_NAME_MAX, STORED_FILE_FORMAT, f->id, f->id, f->sum);

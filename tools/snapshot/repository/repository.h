@@ -70,6 +70,8 @@ const struct repository_file *repository_files(const struct repository *r, size_
 const struct repository_file *repository_find(const struct repository *r, const char *id);
 /* The copy that a manifest lists. Backups that run at the same time each encrypt a file anew, so one id can have several checksums. */
 const struct repository_file *repository_find_listed(const struct repository *r, const struct manifest_file *listed);
+/* The same, but it also finds the files of a backup that has ended since the opening. False: it is not there. */
+bool repository_locate(const struct repository *r, const struct manifest_file *listed, struct repository_file *out);
 /* What a file of so many bytes takes in this repository. */
 uint64_t repository_file_bytes(const struct repository *r, uint64_t bytes);
 void repository_file_path(const struct repository *r, const struct repository_file *f, char out[VFS_PATH_MAX]);

@@ -120,20 +120,20 @@ static enum err copy_file(struct placing *g, const struct manifest_file *f, cons
 
 static enum err put_file(struct placing *g, const struct manifest_file *f)
 {
-    const struct repository_file *there = repository_find_listed(g->p->repository, f);
+    struct repository_file there;
     char from[VFS_PATH_MAX], to[VFS_PATH_MAX];
     bool sorted = store_file_is_sorted(f->path);
     enum err e;
 
-    if (there == NULL)
+    if (!repository_locate(g->p->repository, f, &there))
         return err_set(ERR_CORRUPT, "the repository lacks the file %s (%s)", f->path, f->id);
-    repository_file_path(g->p->repository, there, from);
+    repository_file_path(g->p->repository, &there, from);
     vfs_path(to, g->inside, f->path);
     if (g->p->link && repository_is_plain_folder(g->p->repository) && sorted && link(from, to) == 0) {
         progress_add(g->p->progress, f->bytes);
         return OK;
     }
-    TRY(copy_file(g, f, there, to));
+    TRY(copy_file(g, f, &there, to));
     /* Early versions backed up damaged files. A server that this tool starts for itself notices the damage when it reads the keys. */
     e = sorted && !g->p->link ? store_check_sorted_file(to) : OK;
     if (e != ERR_CORRUPT)
