@@ -200,6 +200,9 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
     log_event(LOG_NOTICE, "primary_copy_begins replid=%s offset=%llu", replid, (unsigned long long)offset);
     atomic_store(&r->link.state, REPL_LINK_SYNC);
     repl_copy_set_confirmed(r, false);
+    pthread_mutex_lock(&r->link.lock);
+    r->replica->complete_at = primary->known && strcmp(primary->history.replid, replid) == 0 ? primary->tail : 0;
+    pthread_mutex_unlock(&r->link.lock);
     repl_drop_replicas(r);
     TRY(repl_lost_save(r, primary));
     e = repl_load_run(w, replid, offset);

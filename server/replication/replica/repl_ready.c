@@ -13,6 +13,8 @@ void repl_ready_begin(struct repl *r, const struct repl_peer_history *master)
     pthread_mutex_lock(&r->link.lock);
     r->replica->lag = (struct replica_lag){.master_end = master->tail};
     r->replica->has_heard_log_end = false;
+    if (master->tail < r->replica->complete_at) /* a successor may have less than the master that sent the checkpoint */
+        r->replica->complete_at = master->tail;
     r->replica->master_is_replica = master->is_replica;
     (void)replica_lag_update(&r->replica->lag, wal_tail(r->wal), clock_steady_ms());
     pthread_mutex_unlock(&r->link.lock);

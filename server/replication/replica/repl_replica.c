@@ -44,13 +44,17 @@ void repl_report(struct repl *r, struct cluster_replication *out)
 {
     msec_t now = clock_steady_ms();
     struct copy_verdict verdict;
+    bool is_behind_sync;
 
     pthread_mutex_lock(&r->link.lock);
     verdict = repl_verdict_locked(r);
+    if (!node_is_replica(r->node) || (verdict.is_complete && wal_tail(r->wal) >= r->replica->complete_at))
+        r->replica->complete_at = 0;
+    is_behind_sync = r->replica->complete_at != 0;
     *out = (struct cluster_replication){
         .offset = wal_tail(r->wal),
-        .whole = verdict.is_complete,
-        .unconfirmed = !verdict.is_complete && verdict.lead == COPY_LEAD_BY_OPERATOR,
+        .whole = verdict.is_complete && !is_behind_sync,
+        .unconfirmed = verdict.is_complete ? is_behind_sync : verdict.lead == COPY_LEAD_BY_OPERATOR,
         .health = store_is_damaged(node_store(r->node)) && verdict.lead != COPY_LEAD_YES ? HEALTH_DAMAGED : 0,
         .probe = atomic_load(&r->replica->probe),
         .has_replicas = atomic_load(&r->list.listed) > 0,

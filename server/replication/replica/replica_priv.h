@@ -43,6 +43,7 @@ struct repl_replica {
     struct replica_lag lag;
     bool has_heard_log_end; /* in the present stream */
     bool master_is_replica;
+    lsn_t complete_at; /* the master's position when the last full sync was asked for. A reused checkpoint is older than that */
     struct region_status link_region; /* when link_fd was opened; only the link thread writes it */
 
     /* The link thread's */
