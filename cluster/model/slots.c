@@ -72,6 +72,7 @@ void slots_assign(struct cluster *c, slot_t slot, struct node *n)
     if (n->own_slots == NULL)
         n->slots = n->own_slots = xcalloc(1, SLOT_BYTES);
     bit_set(n->own_slots, slot);
+    n->claim_offset = 0;
     c->voter_count += n->slot_count++ == 0;
     c->owner[slot] = n;
     c->assigned_count++;

@@ -35,11 +35,14 @@ static bool lacks_slots(const uint8_t *slots, const struct codec_header *h)
 
 /*
  * A replica that was cut off during an import has none of those keys, and its master would delete the only copy when it comes back.
- * So the candidate must have reached the last offset that the master has reported here, unless an operator has forced the election.
+ * So the candidate must have reached the last offset that the master has reported here, unless an operator has forced the election. If the
+ * latest slots came by an atomic migration, the offset of their claim is enough.
  */
 static bool may_get_slots(const struct node *master, const struct codec_header *h)
 {
-    return (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0 || (master->repl_offset > 0 && h->offset >= master->repl_offset);
+    const uint64_t needed = master->claim_offset > 0 ? master->claim_offset : master->repl_offset;
+
+    return (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0 || (needed > 0 && h->offset >= needed);
 }
 
 /*

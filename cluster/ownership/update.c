@@ -151,8 +151,10 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
     if (c->importing[slot] != NULL)
         slots_set_importing(c, slot, claim->s);
     slots_assign(c, slot, claim->s);
-    if (is_open(claim, slot))
+    if (is_open(claim, slot)) {
         claim_open(c, slot, claim->open->basis); /* durably: the answer is a promise */
+        claim->s->claim_offset = claim->s->repl_offset;
+    }
     /* Keys are dropped only behind it; without keys, an old claim of ours would only be corrected once more. */
     c->persist_sync |= owner == c->myself && (!c->config.lazy_setslot || bit_get(c->lost, slot));
 }

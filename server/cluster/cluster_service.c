@@ -239,6 +239,8 @@ static bool needs_report(const struct cluster_service *s, const struct cluster_e
 {
     if (s->repl == NULL || event->type == CLUSTER_EVENT_START)
         return false;
+    if (event->type == CLUSTER_EVENT_CLAIM) /* its offset must include the keys (docs/internals/cluster.md, V13) */
+        return true;
     return event->type == CLUSTER_EVENT_TICK || node_is_replica(s->node) || promotion_is_undecided(s->core) ||
            (event->type == CLUSTER_EVENT_PUBLISH && s->reported != wal_tail(node_wal(s->node)));
 }

@@ -569,6 +569,28 @@ START_TEST(claim__of_a_slot_that_is_still_the_claimant_s_here_is_open_too)
 }
 END_TEST
 
+START_TEST(claim__is_told_to_a_candidate_that_has_reached_its_offset_though_not_the_last)
+{
+    struct town t;
+    struct peer before;
+
+    scene_open_town(&t);
+    before = *t.d;
+    t.e->master = &before;
+    t.d->offset = 500;
+    hear_open_claim(&t, 5001, 8, 2);
+    t.d->offset = 600;
+    lab_say(&t.l, t.d, CODEC_PING);
+    lab_say_fail(&t.l, t.c, t.d);
+    t.e->current_epoch = 9;
+    for (t.e->offset = 499; t.e->offset <= 500; t.e->offset++) {
+        lab_say(&t.l, t.e, CODEC_AUTH_REQUEST);
+        ck_assert_int_eq(lab_sent(&t.l, CODEC_UPDATE, 0) != NULL, t.e->offset == 500);
+    }
+    lab_close(&t.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -600,5 +622,6 @@ int main(void)
     tcase_add_test(tests, retained__keys_of_the_last_slot_keep_the_source_a_master_until_the_claim_is_settled);
     tcase_add_test(tests, retained__slots_are_claimed_back_when_the_successor_of_the_target_leaves_them_out);
     tcase_add_test(tests, claim__of_a_slot_that_is_still_the_claimant_s_here_is_open_too);
+    tcase_add_test(tests, claim__is_told_to_a_candidate_that_has_reached_its_offset_though_not_the_last);
     return suite_run("claim", tests);
 }
