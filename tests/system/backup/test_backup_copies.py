@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness.cluster import Cluster
-from harness.in_sync import field, wait_field
+from harness.in_sync import wait_field
 from harness.one_shard import make_shard
 from harness.replicas import wait_caught_up
 from harness.restoring import everywhere, now, owners, refusal_of_latest, restored_keys
@@ -53,7 +53,7 @@ def staging() -> None:
     with Cluster(3, **archiving(repository)) as cluster:
         everywhere(cluster.nodes, [("SET", "common", "1")])
         repository.backup(cluster.nodes[0])
-        backed_up = field(cluster.nodes[0], "backup_saved_time")
+        backed_up = cluster.nodes[0].info("backup")["backup_saved_time"]
         archived(*cluster.nodes)
         with copy_of(cluster, repository) as copy:
             everywhere(cluster.nodes, [("SET", "production", "1")])
@@ -62,7 +62,7 @@ def staging() -> None:
             true("--owner" in refusal_of_latest(repository, "--until=latest"), "either may be the real one")
             repository.backup(copy.nodes[0])
             repository.run("verify", "--report", f"--port={cluster.nodes[0].port}")
-            equal(field(cluster.nodes[0], "backup_verified_time"), backed_up, "the copy's backup is not reported to the original")
+            equal(cluster.nodes[0].info("backup")["backup_verified_time"], backed_up, "the copy's backup is not reported to the original")
             repository.run("prune", "--keep-last=1")
             archived(*cluster.nodes, *copy.nodes)
             production, other = (owner["id"] for owner in owners(repository))

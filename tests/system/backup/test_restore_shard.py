@@ -90,6 +90,7 @@ def _() -> None:
         repository.backup(seed)
         lost = cluster.add_server()
         ask(lost, "CLUSTER", "MEET", "127.0.0.1", seed.port)
+        wait_until(lambda: all(cluster.id_of(a) in cluster.table(b) for a in cluster.nodes for b in cluster.nodes), 30, "all have met")
         cluster.wait_ok()
         move(cluster, former, lost, (6000, 8000))
         archived(seed, former)
