@@ -112,11 +112,11 @@ struct node {
     msec_t turn_end;                     /* a failed master: when its replicas' turn is over (turn.h); 0: it has not begun */
 
     /* Kept by ownership/. */
-    uint64_t claim_basis; /* of its open claim */
+    uint64_t claim_basis;  /* of its open claim */
     uint64_t claim_offset; /* its offset in the open claim that brought its latest slot; 0: that slot came in another way */
-    uint64_t claim_epoch; /* the greatest config epoch of which a message has said whether its claim is open */
-    uint64_t seen_epoch;  /* the greatest current epoch that it has spoken of */
-    uint64_t agreed;      /* to which open claim of this node: claim_number */
+    uint64_t claim_epoch;  /* the greatest config epoch of which a message has said whether its claim is open */
+    uint64_t seen_epoch;   /* the greatest current epoch that it has spoken of */
+    uint64_t agreed;       /* to which open claim of this node: claim_number */
 
     /* Kept by placement/. */
     uint32_t placement;      /* enum codec_placement_flag */

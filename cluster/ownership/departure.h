@@ -32,7 +32,7 @@ void departure_on_header(struct cluster *c, const struct node *n, const struct o
 /* Whether the target has an open claim, and this node retains all its slots. The target's successor can then do without them. */
 bool departure_retains_claim(const struct cluster *c, const struct node *target);
 
-/* Claims retained slots back, openly, if their target has failed and its successor does not have them (docs/internals/cluster.md, C8). Cron. */
+/* Claims retained slots back, openly, if their target has failed and its successor lacks them (docs/internals/cluster.md, C8). Cron. */
 void departure_tick(struct cluster *c);
 
 #endif
