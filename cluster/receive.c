@@ -181,6 +181,7 @@ static void apply_slots(struct cluster *c, struct incoming *in)
         departure_on_header(c, n, &in->open, in->h.slots);
         update_follow_heir(c, n, &in->open, in->h.slots);
     }
+    missed_claim_on_header(c, n, &in->h);
     update_heard(c, n, node_is_master(n) ? in->h.slots : none);
     update_correct_sender(c, n, claimant, in->h.config_epoch, &in->open, in->h.slots);
 }

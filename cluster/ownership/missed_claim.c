@@ -86,6 +86,16 @@ void missed_claim_on_request(struct cluster *c, struct node *candidate, const st
         message_send_slots(c, candidate, candidate->master, slots);
 }
 
+void missed_claim_on_header(struct cluster *c, struct node *sender, const struct codec_header *h)
+{
+    static const uint8_t none[SLOT_BYTES];
+    const struct node *master = sender->master;
+
+    if (master != NULL && node_is_voter(master) && node_is(master, NODE_FAIL) && !node_is_standby(sender) &&
+        memcmp(h->slots, none, SLOT_BYTES) == 0)
+        missed_claim_on_request(c, sender, h);
+}
+
 void missed_claim_on_update(struct cluster *c, const struct node *subject, const struct codec_update *update)
 {
     if (subject != c->myself->master || update->config_epoch != subject->config_epoch || !c->failover->election.sent || sync_is_on(c))

@@ -12,6 +12,9 @@
 /* Answers a request for a vote with an UPDATE if the candidate needs one. Call it before the vote is sent. */
 void missed_claim_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h);
 
+/* The same for any message of a replica that knows no slot of its failed master, and so never asks for a vote. */
+void missed_claim_on_header(struct cluster *c, struct node *sender, const struct codec_header *h);
+
 /* An UPDATE names the slots of a node by an epoch that is already known. A candidate notes its master's slots for arrival_found. */
 void missed_claim_on_update(struct cluster *c, const struct node *subject, const struct codec_update *update);
 

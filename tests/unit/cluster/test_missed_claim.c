@@ -66,6 +66,21 @@ START_TEST(missed_claim__new_slots_are_told_only_to_a_candidate_that_has_caught_
 }
 END_TEST
 
+START_TEST(missed_claim__the_first_slots_of_a_master_are_told_to_a_replica_that_does_not_stand)
+{
+    struct town t;
+    struct peer before;
+
+    claim_and_fail(&t, &before, LAST_SLOT);
+    memset(before.slots, 0, SLOT_BYTES);
+    for (t.r->offset = MASTER_OFFSET - 1; t.r->offset <= MASTER_OFFSET; t.r->offset++) {
+        lab_say(&t.l, t.r, CODEC_PING);
+        ck_assert_int_eq(lab_sent(&t.l, CODEC_UPDATE, 0) != NULL, t.r->offset == MASTER_OFFSET);
+    }
+    lab_close(&t.l);
+}
+END_TEST
+
 START_TEST(missed_claim__a_forced_election_gets_the_new_slots_without_their_keys)
 {
     struct town t;
@@ -123,6 +138,7 @@ int main(void)
 
     tcase_add_test(tests, missed_claim__a_candidate_is_told_the_new_epoch_and_then_gets_the_vote);
     tcase_add_test(tests, missed_claim__new_slots_are_told_only_to_a_candidate_that_has_caught_up);
+    tcase_add_test(tests, missed_claim__the_first_slots_of_a_master_are_told_to_a_replica_that_does_not_stand);
     tcase_add_test(tests, missed_claim__a_forced_election_gets_the_new_slots_without_their_keys);
     tcase_add_test(tests, missed_claim__the_epoch_is_held_back_while_the_candidate_claims_a_slot_that_has_moved_away);
     tcase_add_test(tests, missed_claim__a_master_tells_its_replicas_of_a_new_epoch_at_once);
