@@ -32,7 +32,6 @@ struct handover_owners handover_owners(const struct cluster *core, const struct 
     for (size_t i = 0; i < h->slot_count; i++) {
         const struct node *owner = core->owner[h->slots[i]];
 
-        o.retained += slots_retained(core, h->slots[i]);
         if (owner == core->myself) {
             o.mine++;
             o.epoch = owner->config_epoch;
@@ -168,6 +167,30 @@ enum handover_verdict handover_judge(const struct cluster *core, const struct ha
     if (*since == 0 || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_TAKE_BACK_CUT_OFF) == 0))
         *since = core->now;
     return is_overdue(core, *since) ? HANDOVER_TAKE_BACK : HANDOVER_UNKNOWN;
+}
+
+bool handover_target_is_silent(const struct cluster *core, const struct handover *h)
+{
+    const struct node *target = node_find(core, h->target);
+
+    return target == NULL || (node_is(target, NODE_PFAIL | NODE_FAIL) && node_is_silent(core, target));
+}
+
+/* A source that has become a replica retains nothing, so it goes by what its map says of the claim. */
+enum handover_end handover_end_of(const struct cluster *core, const struct handover *h, const char *shard)
+{
+    enum handover_end end = HANDOVER_SETTLED;
+
+    for (size_t i = 0; i < h->slot_count; i++) {
+        const slot_t slot = h->slots[i];
+        const struct node *owner = core->owner[slot];
+
+        if (owner == core->myself || (owner != NULL && strcmp(owner->shard_id, shard) == 0))
+            return HANDOVER_RETURNED;
+        if (owner == NULL || slots_retained(core, slot) || (!node_is_master(core->myself) && bit_get(core->claimed, slot)))
+            end = HANDOVER_PENDING;
+    }
+    return end;
 }
 
 bool handover_may_take_back(const struct cluster *core, const struct handover *h)

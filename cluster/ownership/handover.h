@@ -18,7 +18,6 @@ struct handover {
 /* Whose the job's slots are by this node's map. */
 struct handover_owners {
     size_t mine, targets, others; /* others: or nobody's; a target that asks counts its own as mine */
-    size_t retained;              /* of targets and others: the claim is not known to be settled (departure.h) */
     uint64_t epoch;               /* config epoch of mine */
     uint64_t current;             /* the cluster's */
 };
@@ -92,6 +91,18 @@ enum handover_verdict {
  * majority hears this node, because silence of a target tells something only while those who would have heard of its claim can speak.
  */
 enum handover_verdict handover_judge(const struct cluster *core, const struct handover *h, msec_t *since);
+
+/* Whether the target does not answer on the bus either, so that it is no use to wait for its answer to FINISH. */
+bool handover_target_is_silent(const struct cluster *core, const struct handover *h);
+
+enum handover_end {
+    HANDOVER_SETTLED,  /* the slots have left for good */
+    HANDOVER_PENDING,  /* the claim is not known to be settled (departure.h) */
+    HANDOVER_RETURNED, /* this node has some of them again, or a replica that was elected in its place */
+};
+
+/* What has become of a claim that this node has heard. shard: its own shard id at the time of the offer. */
+enum handover_end handover_end_of(const struct cluster *core, const struct handover *h, const char *shard);
 
 /* Still true when it is done? Behind handover_reserved. The new epoch would take back the slots of all offers, so all must be overdue. */
 bool handover_may_take_back(const struct cluster *core, const struct handover *h);

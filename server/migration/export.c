@@ -129,12 +129,10 @@ static enum err on_chunk(void *context, struct buf *out)
 }
 
 /* Sends what waits and takes the answer: OK for +..., ERR_PROTOCOL with text for an error. */
-enum err depart_ask(struct depart *d, struct remote *to, struct buf *request, msec_t timeout_ms, char answer[128])
+enum err depart_answer(struct depart *d, struct remote *to, msec_t timeout_ms, char answer[128])
 {
     struct slice line;
 
-    TRY(remote_write(to, buf_slice(request), timeout_ms));
-    buf_clear(request);
     for (; to == d->to && d->unanswered > 0; d->unanswered--) {
         TRY(remote_line(to, timeout_ms, &line));
         if (line.size == 0 || line.data[0] != '+')
@@ -146,6 +144,13 @@ enum err depart_ask(struct depart *d, struct remote *to, struct buf *request, ms
     if (d->v != NULL)
         atomic_store(&d->v->acked_ms, clock_steady_ms());
     return line.size > 0 && line.data[0] == '+' ? OK : target_error(line);
+}
+
+enum err depart_ask(struct depart *d, struct remote *to, struct buf *request, msec_t timeout_ms, char answer[128])
+{
+    TRY(remote_write(to, buf_slice(request), timeout_ms));
+    buf_clear(request);
+    return depart_answer(d, to, timeout_ms, answer);
 }
 
 /* ---- Connecting ---- */

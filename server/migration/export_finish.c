@@ -1,7 +1,7 @@
 /*
  * export_finish.c - the end of a job on the source: writes to the slots wait until it is known who owns them.
  *
- *   mark --the log's end, FINISH--> claimed ------------------> confirm: the own map shows it --> unmark (MOVED)
+ *   mark --the log's end, FINISH--> claimed ------------------> confirm: the own map shows it --> unmark (MOVED) --> await_settled
  *                    |-- -ERR ----> not claimed --------------------------------------------> unmark (served here)
  *                    |-- -TRYAGAIN: likewise, but the job goes on and offers the slots again
  *                    '-- nothing -> find_out: QUERY, the map, or after three node timeouts take_back
@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "cluster/report.h"
 #include "engine/set/set.h"
 #include "engine/set/txn/txn.h"
 #include "persistence/wal.h"
@@ -26,6 +27,7 @@
 enum {
     FINISH_MS = 10000,
     RETRY_MS = 200,
+    LOOK_MS_MAX = 32,
     UNHEARD_TIMEOUTS = 3, /* x node timeout: for the news of a claim */
     SETTLE_TIMEOUTS = 4,  /* x node timeout: for the failover of a target, after which the slots may be taken back */
 };
@@ -78,7 +80,7 @@ void depart_unmark(struct depart *d)
 struct question {
     struct handover job;
     struct handover_owners owners;
-    bool may_finish;
+    bool may_finish, target_is_silent;
     msec_t *since; /* NULL: only the owners are asked for */
     enum handover_verdict verdict;
 };
@@ -89,6 +91,7 @@ static void read_owners(void *context, struct cluster *core)
 
     q->owners = handover_owners(core, &q->job);
     q->may_finish = handover_may_finish(core, &q->job);
+    q->target_is_silent = handover_target_is_silent(core, &q->job);
     if (q->since != NULL)
         q->verdict = handover_judge(core, &q->job, q->since);
 }
@@ -99,6 +102,14 @@ static struct handover_owners owners(struct depart *d)
 
     cluster_service_read(d->m->service, read_owners, &q);
     return q.owners;
+}
+
+static struct question judge(struct depart *d)
+{
+    struct question q = {.job = move_handover(d->v), .since = &d->heard_since_ms};
+
+    cluster_service_read(d->m->service, read_owners, &q);
+    return q;
 }
 
 enum err depart_add_finish(struct depart *d)
@@ -124,8 +135,10 @@ enum err depart_add_finish(struct depart *d)
     return OK;
 }
 
+/* A target that is frozen or cut off does not close the connection. The time that it stays silent counts towards taking the slots back. */
 static enum err finish(struct depart *d)
 {
+    const msec_t end_ms = clock_steady_ms() + FINISH_MS;
     char answer[128] = "";
     enum err e;
 
@@ -133,7 +146,16 @@ static enum err finish(struct depart *d)
     if (!move_offer(d->v))
         return err_set(ERR_CLOSED, "cancelled");
     d->finish_sent = true;
-    e = depart_ask(d, d->to, &d->out, FINISH_MS, answer);
+    d->heard_since_ms = 0;
+    (void)judge(d);
+    TRY(remote_write(d->to, buf_slice(&d->out), FINISH_MS));
+    buf_clear(&d->out);
+    while ((e = depart_answer(d, d->to, RETRY_MS, answer)) == ERR_AGAIN) {
+        if (judge(d).target_is_silent)
+            return err_set(ERR_AGAIN, "the target has been silent since it was asked to take the slots");
+        if (clock_steady_ms() >= end_ms)
+            return err_set(ERR_AGAIN, "the target did not answer FINISH");
+    }
     d->is_put_off = strncmp(answer, "-TRYAGAIN", 9) == 0;
     return e;
 }
@@ -189,14 +211,13 @@ static bool take_back(struct depart *d, uint64_t above, msec_t *asked_ms)
 /* FINISH has left and was not answered by a claim. */
 static enum handover_verdict find_out(struct depart *d)
 {
-    msec_t since = 0, asked = 0;
+    msec_t asked = 0;
     uint64_t above = 0;
 
     for (;;) {
-        struct question q = {.job = move_handover(d->v), .since = &since};
+        const struct question q = judge(d);
         enum handover_verdict verdict;
 
-        cluster_service_read(d->m->service, read_owners, &q);
         if (q.verdict == HANDOVER_CLAIMED || q.verdict == HANDOVER_NOT_CLAIMED)
             return q.verdict;
         if (moves_stopping(d->m) || node_is_replica(d->node))
@@ -225,15 +246,49 @@ static bool confirm(struct depart *d)
     return true;
 }
 
-/* Clients go to the target already. But if it fails before its claim is settled, the core takes the slots back and the job has failed. */
-static enum err await_settled(struct depart *d)
+struct ending {
+    struct handover job;
+    char shard[CLUSTER_ID_SIZE + 1]; /* of this node, when it made the offer */
+    enum handover_end end;
+};
+
+static void read_shard(void *context, struct cluster *core)
+{
+    struct ending *ending = context;
+
+    memcpy(ending->shard, report_my_shard_id(core), sizeof ending->shard);
+}
+
+static void read_end(void *context, struct cluster *core)
+{
+    struct ending *ending = context;
+
+    ending->end = handover_end_of(core, &ending->job, ending->shard);
+}
+
+static enum err undecided(struct depart *d)
+{
+    return err_set(ERR_INVALID, "%s, so the slots may end up on either side: CLUSTER NODES shows their owner",
+                   moves_stopping(d->m)       ? "this node is stopping before the target has confirmed its claim"
+                   : node_is_replica(d->node) ? "this node was replaced before the target had confirmed its claim"
+                                              : "the target has not confirmed its claim");
+}
+
+/* Clients go to the target already. But the slots can still come back, so the job has not succeeded until the claim is settled. */
+static enum err await_settled(struct depart *d, struct ending *ending)
 {
     const msec_t end_ms = clock_steady_ms() + SETTLE_TIMEOUTS * config_int(node_config(d->node), "cluster-node-timeout");
-    struct handover_owners o;
 
-    while ((o = owners(d)).retained > 0 && !moves_stopping(d->m) && clock_steady_ms() < end_ms)
-        clock_nap_ms(1);
-    return o.mine == 0 ? OK : err_set(ERR_INVALID, "the target failed before its claim was settled, and the slots have come back");
+    for (msec_t pause_ms = 1;; pause_ms += pause_ms < LOOK_MS_MAX) {
+        cluster_service_read(d->m->service, read_end, ending);
+        if (ending->end == HANDOVER_SETTLED)
+            return OK;
+        if (moves_stopping(d->m) || (ending->end == HANDOVER_PENDING && clock_steady_ms() >= end_ms))
+            return undecided(d);
+        if (ending->end == HANDOVER_RETURNED)
+            return err_set(ERR_INVALID, "a node failed before the target's claim was settled, and the slots have come back to this shard");
+        clock_nap_ms(pause_ms);
+    }
 }
 
 /* Known to the core, durably: if the slots are claimed from now on, what is here are copies. */
@@ -248,10 +303,12 @@ static void offer(struct depart *d, enum cluster_event_type type)
 enum err depart_hand_over(struct depart *d)
 {
     enum handover_verdict verdict = HANDOVER_CLAIMED;
+    struct ending ending = {.job = move_handover(d->v)};
     int64_t from;
     enum err e = OK;
 
     d->finish_sent = false;
+    cluster_service_read(d->m->service, read_shard, &ending);
     offer(d, CLUSTER_EVENT_DEPARTING); /* before the pause: it syncs */
     if (moves_synchronous(d->m)) /* a successor must not find the slots in the ledger, and claim them again */
         e = moves_commit(d->m, d->v->era, moves_commit_ms(d->m));
@@ -269,9 +326,13 @@ enum err depart_hand_over(struct depart *d)
         if (verdict != HANDOVER_CLAIMED)
             (void)err_set(e, "%s", why);
     }
-    while (verdict == HANDOVER_CLAIMED && !confirm(d))
+    while (verdict == HANDOVER_CLAIMED && !confirm(d)) {
+        d->heard_since_ms = 0;
         if ((verdict = find_out(d)) == HANDOVER_NOT_CLAIMED)
             e = err_set(ERR_INVALID, "the target lost the slots after it had claimed them");
+    }
+    if (verdict == HANDOVER_UNKNOWN)
+        e = undecided(d);
     if (verdict == HANDOVER_NOT_CLAIMED)
         offer(d, CLUSTER_EVENT_STAYING);
     if (verdict == HANDOVER_UNKNOWN && moves_stopping(d->m)) {
@@ -280,5 +341,5 @@ enum err depart_hand_over(struct depart *d)
     }
     depart_unmark(d);
     atomic_store(&d->v->pause_us, (uint64_t)(clock_us(CLOCK_MONOTONIC) - from));
-    return verdict == HANDOVER_CLAIMED ? await_settled(d) : e;
+    return verdict == HANDOVER_CLAIMED ? await_settled(d, &ending) : e;
 }

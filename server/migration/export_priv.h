@@ -32,7 +32,8 @@ struct depart {
     msec_t alive_ms;      /* when a PACE was last due by the clock */
     struct rate_limit rate;
     bool marked, finish_sent, tls;
-    bool is_put_off; /* the target has answered FINISH with TRYAGAIN */
+    bool is_put_off;       /* the target has answered FINISH with TRYAGAIN */
+    msec_t heard_since_ms; /* `since` of handover_judge, which begins when FINISH leaves */
     char host[64], port[8];
 };
 
@@ -52,6 +53,8 @@ void request_end(struct request *r, struct buf *out); /* appends it, and frees t
 enum err depart_dial(struct depart *d, msec_t timeout_ms, struct remote **to) WARN_UNUSED;
 /* Sends the request and takes the answer: OK for +..., ERR_PROTOCOL with text for an error. answer may be NULL. */
 enum err depart_ask(struct depart *d, struct remote *to, struct buf *request, msec_t timeout_ms, char answer[128]) WARN_UNUSED;
+/* The second half of depart_ask. After ERR_AGAIN it may be called again. */
+enum err depart_answer(struct depart *d, struct remote *to, msec_t timeout_ms, char answer[128]) WARN_UNUSED;
 /* Sends what the log has about the slots, through `end` at least. */
 enum err depart_send_log(struct depart *d, lsn_t end) WARN_UNUSED;
 

@@ -145,17 +145,51 @@ def _() -> None:
         equal(must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT), 1)
 
 
+def hold_at(step: str, cluster: Cluster, source: Server, target: Server) -> str:
+    """Begins to move the slot of a new key, and returns that key when the target has stopped at the step."""
+    key: str = cluster.tags_of(source)[0]
+    slot = must(source, "CLUSTER", "KEYSLOT", key)
+    must(source, "SET", key, 1)
+    must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 30000, step)
+    start(cluster, source, target, (slot, slot))
+    wait_until(lambda: f"step={step}" in target.log_tail(10000), 30, f"the target has reached the step {step}")
+    return key
+
+
+@test("a migration fails, and its source keeps the keys, when the target's claim stays unconfirmed")
+def _() -> None:
+    with Network(4) as net, Cluster(4, network=net, enable_debug_command="yes", cluster_node_timeout="2000") as cluster:
+        source, target, *others = cluster.nodes
+        key = hold_at("reserved", cluster, source, target)
+        for node in others:
+            net.cut(node, target)
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
+        equal(await_export(source), "failed")
+        true("may end up on either side" in moves(source)[0]["message"], str(moves(source)))
+        equal(must(source, "CLUSTER", "COUNTKEYSINSLOT", must(source, "CLUSTER", "KEYSLOT", key)), 1)
+
+
+@test("the node timeouts for which writes wait for a silent target begin when it is asked to take the slots")
+def _() -> None:
+    with Cluster(3, enable_debug_command="yes", cluster_node_timeout="1000", cluster_require_full_coverage="no") as cluster:
+        source, target, _ = cluster.nodes
+        key = hold_at("finish", cluster, source, target)
+        target.pause()
+        try:
+            equal(must(source, "INCR", key), 2)
+        finally:
+            target.resume()
+        equal(await_export(source), "failed")
+        true("has been silent" in moves(source)[0]["message"], str(moves(source)))
+
+
 @test("the slots come back, and the target is replaced, when it dies after a claim that only the source has heard", seconds=240)
 def _() -> None:
     with Network(8) as net, Cluster(8, replicas=1, network=net, enable_debug_command="yes", cluster_node_timeout="4000") as cluster:
         ready(cluster)
         (source, _), (target, successor), *_ = pairs(cluster)
-        key = cluster.tags_of(source)[0]
+        key = hold_at("reserved", cluster, source, target)
         slot = must(source, "CLUSTER", "KEYSLOT", key)
-        must(source, "SET", key, 1)
-        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 30000, "reserved")
-        start(cluster, source, target, (slot, slot))
-        wait_until(lambda: "step=reserved" in target.log_tail(10000), 30, "the target is about to claim the slot")
         for node in set(cluster.nodes) - {source, target}:
             net.cut(node, target)
         must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 0)

@@ -1,4 +1,5 @@
-foreach(name codec nodes_conf join epochs update arrival failure failover turns resign pace ballot claim missed_claim inherit ledger commands)
+foreach(name codec nodes_conf join epochs update arrival failure failover turns resign pace ballot claim departure missed_claim inherit ledger
+    commands)
     unit_test(cluster_${name} SOURCES test_${name}.c scene.c lab.c USES cluster)
 endforeach()
 foreach(name standby adoption identity)

@@ -107,3 +107,28 @@ void scene_say_shard(struct lab *l, struct peer *p, const char *shard_id)
     codec_finish(&b, 0, 1);
     lab_deliver(l, p->in, &b);
 }
+
+void scene_open_claim(struct town *t, slot_t slot, uint64_t epoch, uint64_t basis)
+{
+    struct codec_header head;
+    uint8_t open[CODEC_SLOTS_SIZE] = {0};
+    struct buf b = {0};
+
+    bit_set(open, slot);
+    bit_set(t->d->slots, slot);
+    t->d->config_epoch = t->d->current_epoch = epoch;
+    head = lab_header(t->d, CODEC_PING);
+    codec_write_header(&b, &head);
+    codec_write_extension_claim(&b, basis, open);
+    codec_finish(&b, 0, 1);
+    lab_deliver(&t->l, t->d->in, &b);
+}
+
+struct handover scene_open_arrival(struct town *t)
+{
+    static const slot_t slot = 5001;
+
+    scene_open_town(t);
+    scene_slot(&t->l, CLUSTER_EVENT_ARRIVING, slot);
+    return (struct handover){.source = t->c->id, .target = t->l.core->myself->id, .slots = &slot, .slot_count = 1};
+}

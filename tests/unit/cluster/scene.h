@@ -6,6 +6,8 @@
 
 #include "lab.h"
 
+#include "cluster/ownership/handover.h"
+
 #define A40 "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define B40 "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
@@ -15,6 +17,12 @@ struct town {
     struct peer *c, *d, *r, *e;
 };
 void scene_open_town(struct town *t);
+
+/* Opens the town, in which slot 5001 begins to arrive from c. */
+struct handover scene_open_arrival(struct town *t);
+
+/* A PING of d with an open claim of the slot. */
+void scene_open_claim(struct town *t, slot_t slot, uint64_t epoch, uint64_t basis);
 
 /* This node is a replica of a (0-5000) and has nothing yet; b (5001-10000) and c (10001-16383) are masters too. Epochs 1 to 3. */
 struct shard {

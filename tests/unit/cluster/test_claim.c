@@ -18,14 +18,6 @@ static void claim(struct town *t)
     ck_assert(cluster_slot_claimed(t->l.core, 5001));
 }
 
-/* Opens the town, in which the first slot begins to arrive from c. */
-static struct handover open_arrival(struct town *t)
-{
-    scene_open_town(t);
-    scene_slot(&t->l, CLUSTER_EVENT_ARRIVING, slots[0]);
-    return (struct handover){.source = t->c->id, .target = t->l.core->myself->id, .slots = slots, .slot_count = 1};
-}
-
 /* PONGs to all that was asked so far. */
 static void answer(struct town *t, struct peer *p)
 {
@@ -107,29 +99,12 @@ START_TEST(claim__yields_to_who_was_elected_instead_of_the_source_though_by_a_sm
 }
 END_TEST
 
-/* A PING of d with an open claim of the slot. */
-static void hear_open_claim(struct town *t, slot_t slot, uint64_t epoch, uint64_t basis)
-{
-    struct codec_header head;
-    uint8_t open[CODEC_SLOTS_SIZE] = {0};
-    struct buf b = {0};
-
-    bit_set(open, slot);
-    bit_set(t->d->slots, slot);
-    t->d->config_epoch = t->d->current_epoch = epoch;
-    head = lab_header(t->d, CODEC_PING);
-    codec_write_header(&b, &head);
-    codec_write_extension_claim(&b, basis, open);
-    codec_finish(&b, 0, 1);
-    lab_deliver(&t->l, t->d->in, &b);
-}
-
 /* What the core says when d takes slot 5001 of c by epoch 8. */
 static unsigned judged(struct town *t)
 {
     struct codec_header head;
 
-    hear_open_claim(t, 5001, 8, 2);
+    scene_open_claim(t, 5001, 8, 2);
     ck_assert_ptr_nonnull(lab_sent(&t->l, CODEC_PONG, 0));
     codec_read_header(lab_sent(&t->l, CODEC_PONG, 0)->bytes, &head);
     return head.mflags & CODEC_MFLAG_REFUSED;
@@ -282,7 +257,7 @@ END_TEST
 START_TEST(claim__is_not_made_by_who_has_voted_for_a_replica_of_the_source)
 {
     struct town t;
-    const struct handover job = open_arrival(&t);
+    const struct handover job = scene_open_arrival(&t);
 
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
     ck_assert(handover_may_claim(t.l.core, &job, 2));
@@ -298,7 +273,7 @@ END_TEST
 START_TEST(claim__is_not_made_by_who_is_not_heard_by_a_majority)
 {
     struct town t;
-    const struct handover job = open_arrival(&t);
+    const struct handover job = scene_open_arrival(&t);
 
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
     ck_assert(handover_may_claim(t.l.core, &job, 2));
@@ -336,7 +311,7 @@ static uint64_t take_back_epoch(const struct town *t)
 START_TEST(claim__is_not_made_after_the_source_has_taken_the_slots_back)
 {
     struct town t;
-    const struct handover job = open_arrival(&t);
+    const struct handover job = scene_open_arrival(&t);
 
     t.c->current_epoch = t.c->config_epoch = 100; /* it has imported other slots */
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
@@ -367,145 +342,6 @@ START_TEST(claim__yields_to_a_source_that_has_taken_the_slots_back_by_a_smaller_
 }
 END_TEST
 
-static const slot_t offered_slot = 100;
-
-static void offer(struct town *t, slot_t slot)
-{
-    lab_step(&t->l, &(struct cluster_event){.type = CLUSTER_EVENT_DEPARTING, .bytes = slice_str(t->d->id), .slots = &slot, .slot_count = 1});
-}
-
-static void let_time_pass(struct town *t, unsigned timeouts)
-{
-    lab_ticks_alive(&t->l, timeouts * LAB_TIMEOUT_MS, (struct peer *[]){t->c, t->d, t->r, t->e}, 4);
-}
-
-START_TEST(offer__lets_a_claim_of_other_slots_wait_until_it_is_answered)
-{
-    struct town t;
-    const struct handover job = open_arrival(&t);
-
-    let_time_pass(&t, 2);
-    offer(&t, offered_slot);
-    ck_assert(handover_is_early(t.l.core) && !handover_may_claim(t.l.core, &job, 2));
-    scene_slot(&t.l, CLUSTER_EVENT_STAYING, offered_slot);
-    ck_assert(handover_may_claim(t.l.core, &job, 2));
-
-    offer(&t, offered_slot);
-    hear_open_claim(&t, offered_slot, 8, t.l.core->myself->config_epoch);
-    ck_assert(handover_may_claim(t.l.core, &job, 2));
-    lab_close(&t.l);
-}
-END_TEST
-
-START_TEST(offer__lets_commands_and_collisions_take_no_epoch_until_it_is_answered)
-{
-    struct town t;
-    char importing[64], node[64];
-    uint64_t epoch;
-
-    scene_open_town(&t);
-    let_time_pass(&t, 2);
-    epoch = t.l.core->myself->config_epoch;
-    snprintf(importing, sizeof importing, "5001 importing %.40s", t.c->id);
-    snprintf(node, sizeof node, "5001 node %.40s", t.l.core->myself->id);
-    offer(&t, offered_slot);
-    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_SETSLOT, importing), "OK");
-    ck_assert(lab_command(&t.l, CLUSTER_CMD_SETSLOT, node).is_early);
-    ck_assert(lab_command(&t.l, CLUSTER_CMD_BUMPEPOCH, "").is_early);
-    ck_assert_int_lt(memcmp(t.l.core->myself->id, t.c->id, CLUSTER_ID_SIZE), 0); /* so this node resolves a collision */
-    t.c->config_epoch = lab_node(&t.l, t.c)->config_epoch = epoch;
-    lab_say(&t.l, t.c, CODEC_PING);
-    ck_assert_uint_eq(t.l.core->myself->config_epoch, epoch);
-
-    scene_slot(&t.l, CLUSTER_EVENT_STAYING, offered_slot);
-    lab_say(&t.l, t.c, CODEC_PING);
-    ck_assert_uint_gt(t.l.core->myself->config_epoch, epoch);
-    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_SETSLOT, node), "OK");
-    lab_close(&t.l);
-}
-END_TEST
-
-START_TEST(offer__is_taken_back_only_when_all_offers_are_overdue)
-{
-    struct town t;
-    struct handover job = {.slots = &offered_slot, .slot_count = 1};
-
-    scene_open_town(&t);
-    job.source = t.l.core->myself->id;
-    job.target = t.d->id;
-    offer(&t, offered_slot);
-    let_time_pass(&t, 4);
-    ck_assert(handover_may_take_back(t.l.core, &job));
-    offer(&t, offered_slot + 1);
-    ck_assert(!handover_may_take_back(t.l.core, &job));
-    let_time_pass(&t, 4);
-    ck_assert(handover_may_take_back(t.l.core, &job));
-    lab_close(&t.l);
-}
-END_TEST
-
-START_TEST(offer__holds_no_epoch_and_pauses_no_spreading_after_a_restart)
-{
-    struct town t;
-    struct lab again = {0};
-
-    scene_open_town(&t);
-    offer(&t, offered_slot);
-    scene_restart(&again, &t.l, true);
-    ck_assert(epoch_is_held(t.l.core) && !epoch_is_held(again.core));
-    lab_ticks(&t.l, CLUSTER_TICK_MS);
-    lab_ticks(&again, CLUSTER_TICK_MS);
-    ck_assert(t.l.core->failover->spread.moving_until > t.l.now && again.core->failover->spread.moving_until == 0);
-    lab_close(&again);
-    lab_close(&t.l);
-}
-END_TEST
-
-/* The offered slot has keys here, and d claims it openly. */
-static void lose_to_open_claim(struct town *t)
-{
-    scene_open_town(t);
-    t->l.keys[offered_slot] = 7;
-    offer(t, offered_slot);
-    hear_open_claim(t, offered_slot, 8, t->l.core->myself->config_epoch);
-    ck_assert_ptr_eq(t->l.core->owner[offered_slot], lab_node(&t->l, t->d));
-    ck_assert_ptr_null(lab_action(&t->l, CLUSTER_SLOT_LOST, 0));
-}
-
-START_TEST(retained__keys_are_deleted_when_the_claim_is_settled_and_not_by_a_restart)
-{
-    struct town t;
-    struct lab again = {0};
-
-    lose_to_open_claim(&t);
-    scene_slot(&t.l, CLUSTER_EVENT_STAYING, offered_slot);
-    again.keys[offered_slot] = 7;
-    scene_restart(&again, &t.l, true);
-    ck_assert(cluster_slot_dropping(again.core, offered_slot));
-    ck_assert_ptr_null(lab_action(&again, CLUSTER_SLOT_LOST, 0));
-    lab_say(&t.l, t.d, CODEC_PING);
-    ck_assert_ptr_nonnull(lab_action(&t.l, CLUSTER_SLOT_LOST, 0));
-    ck_assert_ptr_null(memmem(t.l.persisted.data, t.l.persisted.size, "departingSlots", 14));
-    lab_close(&again);
-    lab_close(&t.l);
-}
-END_TEST
-
-START_TEST(retained__keys_stay_when_an_operator_gives_the_slot_back)
-{
-    struct town t;
-
-    lose_to_open_claim(&t);
-    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_DELSLOTS, "100"), "OK");
-    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_ADDSLOTS, "100"), "OK");
-    ck_assert(!cluster_slot_dropping(t.l.core, offered_slot));
-    lab_say(&t.l, t.d, CODEC_PING); /* the keys are no copies any more */
-    ck_assert_ptr_null(lab_action(&t.l, CLUSTER_SLOT_LOST, 0));
-    ck_assert_ptr_eq(t.l.core->importing[offered_slot], lab_node(&t.l, t.d));
-    lab_close(&t.l);
-}
-END_TEST
-
 START_TEST(claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_by_a_takeover)
 {
     struct shard s;
@@ -519,51 +355,15 @@ START_TEST(claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_b
 }
 END_TEST
 
-START_TEST(retained__keys_of_the_last_slot_keep_the_source_a_master_until_the_claim_is_settled)
-{
-    struct town t;
-
-    scene_open_town(&t);
-    ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_DELSLOTSRANGE, "0 99 101 5000"), "OK");
-    t.l.keys[offered_slot] = 7;
-    offer(&t, offered_slot);
-    hear_open_claim(&t, offered_slot, 8, t.l.core->myself->config_epoch);
-    ck_assert(t.l.core->myself->slot_count == 0 && node_is_master(t.l.core->myself));
-    lab_say(&t.l, t.d, CODEC_PING);
-    ck_assert_ptr_eq(t.l.core->myself->master, lab_node(&t.l, t.d));
-    lab_close(&t.l);
-}
-END_TEST
-
-START_TEST(retained__slots_are_claimed_back_when_the_successor_of_the_target_leaves_them_out)
-{
-    struct town t;
-
-    lose_to_open_claim(&t);
-    node_set_flags(t.l.core, lab_node(&t.l, t.d), NODE_FAIL, 0);
-    lab_ticks_alive(&t.l, 5 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.r, t.e}, 3);
-    ck_assert_ptr_eq(t.l.core->owner[offered_slot], lab_node(&t.l, t.d));
-    memcpy(lab_node(&t.l, t.e)->shard_id, lab_node(&t.l, t.d)->shard_id, CLUSTER_ID_SIZE);
-    bit_clear(t.d->slots, offered_slot); /* as e knows them */
-    scene_wins(&t.l, t.e, 9);
-    ck_assert_ptr_eq(t.l.core->owner[offered_slot], lab_node(&t.l, t.d));
-    t.c->current_epoch = t.e->current_epoch = 5000; /* so an epoch of the next block is reserved */
-    lab_ticks_alive(&t.l, LAB_TIMEOUT_MS / 2, (struct peer *[]){t.c, t.r, t.e}, 3);
-    ck_assert_ptr_eq(t.l.core->owner[offered_slot], t.l.core->myself);
-    ck_assert(!cluster_slot_dropping(t.l.core, offered_slot) && epoch_is_of_later_block(t.l.core->myself->config_epoch, 8));
-    lab_close(&t.l);
-}
-END_TEST
-
 START_TEST(claim__of_a_slot_that_is_still_the_claimant_s_here_is_open_too)
 {
     struct town t;
 
     scene_open_town(&t);
-    hear_open_claim(&t, 10001, 1001, 8);
+    scene_open_claim(&t, 10001, 1001, 8);
     ck_assert(bit_get(t.l.core->claimed, 10001)); /* so no UPDATE from here passes it on as settled */
     lab_say(&t.l, t.d, CODEC_PING);
-    hear_open_claim(&t, 10001, 1001, 8); /* from the other link */
+    scene_open_claim(&t, 10001, 1001, 8); /* from the other link */
     ck_assert(!bit_get(t.l.core->claimed, 10001));
     lab_close(&t.l);
 }
@@ -578,7 +378,7 @@ START_TEST(claim__is_told_to_a_candidate_that_has_reached_its_offset_though_not_
     before = *t.d;
     t.e->master = &before;
     t.d->offset = 500;
-    hear_open_claim(&t, 5001, 8, 2);
+    scene_open_claim(&t, 5001, 8, 2);
     t.d->offset = 600;
     lab_say(&t.l, t.d, CODEC_PING);
     lab_say_fail(&t.l, t.c, t.d);
@@ -612,15 +412,7 @@ int main(void)
     tcase_add_test(tests, claim__goes_back_to_a_source_that_was_never_heard_without_the_slots);
     tcase_add_test(tests, claim__is_not_made_after_the_source_has_taken_the_slots_back);
     tcase_add_test(tests, claim__yields_to_a_source_that_has_taken_the_slots_back_by_a_smaller_epoch);
-    tcase_add_test(tests, offer__lets_a_claim_of_other_slots_wait_until_it_is_answered);
-    tcase_add_test(tests, offer__lets_commands_and_collisions_take_no_epoch_until_it_is_answered);
-    tcase_add_test(tests, offer__is_taken_back_only_when_all_offers_are_overdue);
-    tcase_add_test(tests, offer__holds_no_epoch_and_pauses_no_spreading_after_a_restart);
-    tcase_add_test(tests, retained__keys_are_deleted_when_the_claim_is_settled_and_not_by_a_restart);
-    tcase_add_test(tests, retained__keys_stay_when_an_operator_gives_the_slot_back);
     tcase_add_test(tests, claim__of_a_slot_that_the_stream_shows_as_being_deleted_is_not_made_by_a_takeover);
-    tcase_add_test(tests, retained__keys_of_the_last_slot_keep_the_source_a_master_until_the_claim_is_settled);
-    tcase_add_test(tests, retained__slots_are_claimed_back_when_the_successor_of_the_target_leaves_them_out);
     tcase_add_test(tests, claim__of_a_slot_that_is_still_the_claimant_s_here_is_open_too);
     tcase_add_test(tests, claim__is_told_to_a_candidate_that_has_reached_its_offset_though_not_the_last);
     return suite_run("claim", tests);
