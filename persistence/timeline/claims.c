@@ -12,7 +12,7 @@
  * (5) So do the claims of a master that has been removed from the cluster (removed.h).
  * (6) A master that goes on archiving after its successor has been backed up claims nothing, even if that successor archives no more.
  * (7) Without a moment, a claim does not stand if another master has had the slot after its archive ends, even if that one has given the
- *     slot away again.
+ *     slot away again, or is not yet known to belong to the cluster (rivals.h).
  */
 #include "persistence/timeline/claims.h"
 
@@ -20,6 +20,7 @@
 #include "base/timestamp.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/rivals.h"
 #include "persistence/timeline/takeover.h"
 
 #include <stdlib.h>
@@ -38,7 +39,7 @@ struct claim {
     bool inherited; /* the run began with it, so it may be outdated whatever since_ms says */
     bool restored;  /* its history began with a restore */
     bool unsure; /* the state changed at an unknown time around the moment */
-    bool overtaken; /* rule 7 */
+    bool overtaken, has_newcomer; /* rule 7 */
     /* Why no successor stands in for it */
     bool has_left; /* the slot was elsewhere at some time after until_ms */
     bool cut_off;  /* the successor may lack writes */
@@ -217,6 +218,16 @@ static void mark_overtaken(struct claims *c, const struct catalog_run *r)
         for (struct claim *best = &c->best[change->first]; best <= &c->best[change->last]; best++)
             best->overtaken |= best->history != r->history && change->epoch > best->epoch && change->time_ms > best->until_ms;
     }
+}
+
+/* Rule 7. Its epoch does not count, because a shard that has lost its data goes on with the one that it had. */
+static void mark_newcomer(struct claims *c, const struct catalog_run *r)
+{
+    const struct archive_changes *changes = &r->notes.changes;
+
+    for (const struct archive_change *change = changes->all; change < changes->all + changes->count; change++)
+        for (unsigned slot = change->first; slot <= change->last && change->state != ARCHIVE_SLOT_NONE; slot++)
+            c->best[slot].has_newcomer |= change->time_ms > c->best[slot].until_ms;
 }
 
 /* Whether the run is of the claim's master or of a successor. A restored copy is none if that master has gone on beside it. */
@@ -430,6 +441,9 @@ static void slot_settle(struct claims *c, unsigned slot)
     else if (best->overtaken)
         lack_add(c->lacks, slot, LACK_NO_OWNER,
                  "slot %u moved to another master, and on to one whose log of that time is not archived", slot);
+    else if (best->has_newcomer)
+        lack_add(c->lacks, slot, LACK_NO_OWNER,
+                 "slot %u moved to a new master after the archives of all other masters end: use --until latest", slot);
     else if (is_ahead_of_log(best, slot))
         lack_add(c->lacks, slot, LACK_NO_OWNER,
                  "slot %u moved to a master whose archived log ends before it had the keys: use --until latest", slot);
@@ -493,6 +507,9 @@ const struct slot_owners *claims_at(struct claims *c, const struct catalog_backu
             else if (pass == 1 && c->cursors[i].last == NULL)
                 stand_in(c, r);
         }
+    for (const struct catalog_run *r = all->runs; r < all->runs + all->run_count && time_ms == INT64_MAX; r++)
+        if (!ends_before(r, b) && rivals_is_newcomer(all, c->owner, r))
+            mark_newcomer(c, r);
     for (unsigned slot = 0; slot < SLOTS; slot++)
         slot_settle(c, slot);
     return &c->result;

@@ -5,6 +5,7 @@
  */
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/ranges.h"
+#include "persistence/timeline/rivals.h"
 #include "persistence/timeline/salvage.h"
 #include "persistence/timeline/way.h"
 #include "tests/unit/persistence/life.h"
@@ -148,8 +149,9 @@ static void check_all(struct trial *t, struct judge *judge)
     uint64_t data[LIFE_RANGES] = {0};
     struct verdict v;
 
-    if ((q.backup = sources_backup_before(t->catalog, t->owner, &q.until, 0)) == NULL)
-        return;
+    q.backup = sources_backup_before(t->catalog, t->owner, &q.until, 0);
+    if (q.backup == NULL || rivals_find(t->catalog, t->owner, &q.until) != CATALOG_NONE)
+        return; /* the restore is refused */
     (void)verdict_at(judge, &q, &v);
     (void)restore(t, &v.sources, data);
     for (size_t range = 0; range < LIFE_RANGES; range++) {
@@ -198,15 +200,6 @@ static void check_repository(struct trial *t, bool recovered)
     catalog_free(t->catalog);
 }
 
-/* A master that no other has named in its archive yet is an owner of its own, about which the judge of the first is not asked. */
-static bool has_one_owner(const struct trial *t)
-{
-    for (size_t i = 0; i < t->catalog->owner_count; i++)
-        if (i != t->owner && t->catalog->owners[i].origin != CATALOG_DISCARDED)
-            return false;
-    return true;
-}
-
 static void check_end_of_archive(struct trial *t)
 {
     struct judge *judge;
@@ -214,8 +207,7 @@ static void check_end_of_archive(struct trial *t)
     ck_assert_int_eq(catalog_read(life_repository(t->life), &t->catalog), OK);
     t->owner = t->catalog->backups[0].owner;
     judge = judge_new(t->catalog, t->owner);
-    if (has_one_owner(t))
-        check_all(t, judge);
+    check_all(t, judge);
     judge_free(judge);
     catalog_free(t->catalog);
 }

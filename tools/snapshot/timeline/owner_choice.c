@@ -5,6 +5,7 @@
 
 #include "persistence/frame.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/rivals.h"
 
 #include <stdio.h>
 
@@ -103,41 +104,22 @@ static enum err discarded_check(const struct owner_request *q, size_t owner, con
                    c->owners[owner].id, other->id);
 }
 
-/* A standby that is promoted after a restored copy has taken writes may be a leftover of the disaster, so it does not count. */
-static bool has_outlived_start(const struct catalog *c, size_t owner, const struct catalog_owner *copy)
-{
-    if (!copy->wrote)
-        return c->owners[owner].seen_ms > copy->started_ms;
-    for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++)
-        if (h->owner == owner && h->seen_ms > copy->started_ms && (h->generation.number <= 1 || h->generation.since_ms <= copy->started_ms))
-            return true;
-    return false;
-}
-
-/*
- * A restored copy is known to be a mere copy if the original was seen after its start; otherwise it may have replaced the original. Of two
- * that ran side by side after a promotion, either may be the real one, unless the promoted one has never been written to, or had become a
- * replica again by that moment.
- */
 enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
 {
-    const struct catalog_owner *own = &q->catalog->owners[owner];
+    const struct catalog *c = q->catalog;
+    const size_t rival = rivals_find(c, owner, q->until);
 
-    for (size_t i = 0; i < q->catalog->owner_count && q->options->owner == NULL; i++) {
-        const struct catalog_owner *other = &q->catalog->owners[i];
-
-        if (i == owner || other->origin == CATALOG_ORIGINAL || other->from != owner || other->started_ms > q->until->time_ms ||
-            (other->origin == CATALOG_RESTORED ? has_outlived_start(q->catalog, owner, other) : !other->wrote))
-            continue;
-        if (other->has_rejoined && other->seen_ms < own->seen_ms && other->seen_ms < q->until->time_ms && q->until->position == UINT64_MAX)
-            continue;
-        if (other->origin == CATALOG_DISCARDED && q->options->ignored_generation == 0 && q->until->time_ms != INT64_MAX)
-            TRY(discarded_check(q, owner, other));
-        if (other->origin == CATALOG_DISCARDED || (q->until->position != UINT64_MAX && other->origin == CATALOG_RESTORED))
-            continue;
-        owners_print_choices(q->catalog);
-        return err_set(ERR_INVALID, "two histories continue from that data, %s and %s: choose one with --owner", own->id, other->id);
+    if (q->options->owner != NULL)
+        return OK;
+    if (rival != CATALOG_NONE) {
+        owners_print_choices(c);
+        return err_set(ERR_INVALID, "two histories continue from that data, %s and %s: choose one with --owner", c->owners[owner].id,
+                       c->owners[rival].id);
     }
+    for (const struct catalog_owner *other = c->owners; other < c->owners + c->owner_count; other++)
+        if (other->origin == CATALOG_DISCARDED && other->from == owner && other->wrote && other->started_ms <= q->until->time_ms &&
+            q->options->ignored_generation == 0 && q->until->time_ms != INT64_MAX)
+            TRY(discarded_check(q, owner, other));
     return OK;
 }
 

@@ -1,0 +1,71 @@
+/*
+ * rivals.c - see rivals.h.
+ */
+#include "persistence/timeline/rivals.h"
+
+#include "persistence/restored.h"
+#include "persistence/timeline/peers.h"
+
+/* A standby that is promoted after a restored copy has taken writes may be a leftover of the disaster, so it does not count. */
+static bool has_outlived_start(const struct catalog *c, size_t owner, const struct catalog_owner *copy)
+{
+    if (!copy->wrote)
+        return c->owners[owner].seen_ms > copy->started_ms;
+    for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++)
+        if (h->owner == owner && h->seen_ms > copy->started_ms && (h->generation.number <= 1 || h->generation.since_ms <= copy->started_ms))
+            return true;
+    return false;
+}
+
+/*
+ * A restored copy is known to be a mere copy if the original was seen after its start; otherwise it may have replaced the original. Of two
+ * that ran side by side after a promotion, either may be the real one, unless the promoted one has never been written to, or had become a
+ * replica again by that moment.
+ */
+static bool is_rival(const struct catalog *c, size_t owner, const struct catalog_owner *other, const struct until *u)
+{
+    const bool by_time = u->position == UINT64_MAX;
+
+    if (other->from != owner || other->started_ms > u->time_ms)
+        return false;
+    if (other->origin == CATALOG_RESTORED)
+        return by_time && !has_outlived_start(c, owner, other);
+    return other->origin == CATALOG_SPLIT && other->wrote &&
+           !(by_time && other->has_rejoined && other->seen_ms < c->owners[owner].seen_ms && other->seen_ms < u->time_ms);
+}
+
+size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u)
+{
+    for (size_t i = 0; i < c->owner_count; i++)
+        if (i != owner && is_rival(c, owner, &c->owners[i], u))
+            return i;
+    return CATALOG_NONE;
+}
+
+/* A node keeps its id when it is reset and joins another cluster. It is then a peer there, which says nothing about the first one. */
+static bool has_moved_to(const struct catalog *c, const char *node, size_t owner)
+{
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
+        if (c->histories[r->history].owner == owner && strcmp(r->notes.node, node) == 0 &&
+            restored_is_marked_reset(c->histories[catalog_root_since_reset(c, r->history)].replid))
+            return true;
+    return false;
+}
+
+static bool knew_as_member(const struct catalog *c, const struct catalog_run *r, const char *node)
+{
+    return peers_knew(r, node) && !has_moved_to(c, node, c->histories[r->history].owner);
+}
+
+bool rivals_is_newcomer(const struct catalog *c, size_t owner, const struct catalog_run *r)
+{
+    const size_t own = c->histories[r->history].owner;
+
+    if (own == owner || own == CATALOG_NONE || c->owners[own].origin != CATALOG_ORIGINAL ||
+        (c->owners[own].newest != NULL && !c->owners[own].newest->partial))
+        return false;
+    for (const struct catalog_run *other = c->runs; other < c->runs + c->run_count; other++)
+        if (c->histories[other->history].owner == owner && other->notes.changes.count > 0 && knew_as_member(c, r, other->notes.node))
+            return true;
+    return false;
+}

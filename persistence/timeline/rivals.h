@@ -1,0 +1,19 @@
+/*
+ * rivals.h - other owners that may have gone on from an owner's data, so that its own archive need not be the last word.
+ */
+#ifndef CAIRN_PERSISTENCE_TIMELINE_RIVALS_H
+#define CAIRN_PERSISTENCE_TIMELINE_RIVALS_H
+
+#include "persistence/timeline/catalog.h"
+#include "persistence/timeline/until.h"
+
+/* An owner that had split off or been restored by that moment, and may be the real one. The operator must choose. CATALOG_NONE: none. */
+size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u);
+
+/*
+ * Whether the run may be of a new master of the owner's cluster. Such a master is an owner of its own if no other master has archived since
+ * it got its first slots, because only peers at the same time relate two histories (peers.h).
+ */
+bool rivals_is_newcomer(const struct catalog *c, size_t owner, const struct catalog_run *r);
+
+#endif
