@@ -118,3 +118,36 @@ void copies_find(struct catalog *c, const size_t *order, size_t count)
         }
     spread(c, order, count);
 }
+
+/* ---- Before that is known ---- */
+
+static bool has_archived_beside(const struct catalog_history *h, const struct catalog_history *other)
+{
+    const msec_t both_ms = h->started_ms > other->started_ms ? h->started_ms : other->started_ms;
+
+    return h->last_run != NULL && h->last_run->run.reached_ms > both_ms + OVERLAP_MS_MIN;
+}
+
+static bool may_be_copy_of(const struct catalog *c, size_t moved, size_t original, msec_t time_ms)
+{
+    const struct catalog_history *h = &c->histories[moved];
+
+    return h->owner == c->histories[original].owner && h->started_ms <= time_ms && restored_is_marked_moved(h->replid) &&
+           !catalog_descends(c, original, moved, &(lsn_t){0}) && catalog_root_since_reset(c, moved) == catalog_root_since_reset(c, original);
+}
+
+/* The original is awaited first, and the copy only if the original has gone on. */
+bool copies_await(const struct catalog *c, size_t history, msec_t time_ms)
+{
+    const struct catalog_history *own = &c->histories[history];
+
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *other = &c->histories[i];
+
+        if (has_archived_beside(own, other))
+            continue;
+        if (may_be_copy_of(c, i, history, time_ms) || (has_archived_beside(other, own) && may_be_copy_of(c, history, i, time_ms)))
+            return true;
+    }
+    return false;
+}

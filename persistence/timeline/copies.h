@@ -12,4 +12,10 @@
 /* Sets `original` of all histories. order: those that a backup or the archive has seen, by their start. */
 void copies_find(struct catalog *c, const size_t *order, size_t count);
 
+/*
+ * Whether a later round of this master's archive could still show that a folder, which seems to have been moved by that time, is a copy.
+ * Until then the copy passes for the master's successor.
+ */
+bool copies_await(const struct catalog *c, size_t history, msec_t time_ms);
+
 #endif

@@ -3,6 +3,7 @@ import contextlib
 import shutil
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness.cluster import Cluster
@@ -70,6 +71,39 @@ def staging() -> None:
             equal(restored_keys(repository, "--until=latest", f"--owner={other}"), [b"common", b"staging"])
             true("warning" not in repository.backup(cluster.nodes[0]), "the original's backup is current")
     equal(restored_keys(repository, f"--owner={production}"), [b"common", b"production"])
+
+
+@test("a restore just after the start of a copy waits for the original's next round")
+def at_once() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository) | {"archive-interval": "12"}) as cluster:
+        repository.backup(cluster.nodes[0])
+        with copy_of(cluster, repository) as copy:
+            everywhere(cluster.nodes, [("SET", "production", "1")])
+            everywhere(copy.nodes, [("SET", "staging", "1")])
+            repository.backup(copy.nodes[0])
+            with ThreadPoolExecutor() as pool:
+                refusals = list(pool.map(lambda options: refusal_of_latest(repository, *options), [(), ("--until=all",)]))
+            true(all("--owner" in refusal for refusal in refusals), str(refusals))
+
+
+@test("a restore or a prune is refused while the original of a copied folder may still archive")
+def long_interval() -> None:
+    repository = Repository()
+    with Server(**archiving(repository) | {"archive-interval": "3600"}) as original:
+        must(original, "SET", "common", 1)
+        repository.backup(original)
+        original.stop()
+        copy = Server(**archiving(repository))
+        copy_data(original, copy.folder)
+        with copy:
+            must(copy, "SET", "staging", 1)
+            archived(copy)
+            equal(restored_keys(repository), [b"common"], "the backup is from before the copy")
+            true("may still be running" in refusal_of_latest(repository, "--until=latest"), "either may be the real one")
+            equal(restored_keys(repository, "--until=latest", "--allow-incomplete"), [b"common", b"staging"])
+            repository.backup(copy)
+            true("may still be running" in repository.run("prune", "--keep-last=1", status=1), "the original's backup stays")
 
 
 @test("a copy that has stopped stays apart when its original fails over afterwards")

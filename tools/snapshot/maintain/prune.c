@@ -17,6 +17,7 @@
 #include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/repository/uploads.h"
 #include "tools/snapshot/timeline/archived.h"
+#include "tools/snapshot/timeline/originals.h"
 #include "tools/snapshot/timeline/owner_names.h"
 
 #include <inttypes.h>
@@ -419,6 +420,14 @@ static enum err merged_owner_check(const struct catalog *c, size_t owner)
                    c->histories[merged].replid);
 }
 
+/* --all also deletes the log, so a copy matters even if it has no backup yet. */
+static const struct until *pruned_until(void)
+{
+    static const struct until backups = {.wanted = false}, everything = {.wanted = true, .time_ms = INT64_MAX};
+
+    return delete_all ? &everything : &backups;
+}
+
 static enum err prune_all(struct prune *p)
 {
     const struct catalog *c = p->catalog;
@@ -428,6 +437,8 @@ static enum err prune_all(struct prune *p)
         TRY(owners_find(c, owner_name, &p->only));
     if (owner_name != NULL && delete_all)
         TRY(merged_owner_check(c, p->only));
+    if ((e = originals_check(c, p->only, pruned_until())) != OK)
+        return err_context(e, "nothing was deleted");
     p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
     p->chosen = xcalloc(c->backup_count + 1, sizeof *p->chosen);
     p->needs_base = xcalloc(c->history_count + 1, sizeof *p->needs_base);
@@ -463,7 +474,7 @@ static enum err prune(const char **words, size_t count)
     if (!rules && !delete_all)
         return err_set(ERR_INVALID, "specify what to keep, for example --keep-daily 7: without a rule all backups would be deleted");
     TRY(repository_open(words[0], REPOSITORY_DELETE, &p.repository));
-    e = catalog_read(repository_stored(p.repository), &p.catalog);
+    e = originals_read_catalog(repository_stored(p.repository), (struct catalog_options){0}, pruned_until(), &p.catalog);
     if (e == OK)
         e = prune_all(&p);
     if (e == OK)

@@ -14,6 +14,7 @@
 #include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/timeline/incomplete.h"
 #include "tools/snapshot/timeline/lost_run.h"
+#include "tools/snapshot/timeline/originals.h"
 #include "tools/snapshot/timeline/owner_choice.h"
 #include "tools/snapshot/timeline/recent.h"
 
@@ -415,12 +416,24 @@ static enum err entry_check(const struct planning *p)
     return OK;
 }
 
+static enum err copy_check(const struct planning *p)
+{
+    enum err e = originals_check(p->c, p->owner, &p->plan->until);
+
+    if (e != OK && !p->o->allow_incomplete)
+        return err_context(e, "run the command again later, or add --allow-incomplete");
+    if (e != OK)
+        fprintf(stderr, "warning: %s\n", err_text());
+    return OK;
+}
+
 static enum err choose(struct planning *p)
 {
     enum err e;
 
     p->request = (struct owner_request){.catalog = p->c, .options = p->o, .until = &p->plan->until};
     TRY(backup_choose(p));
+    TRY(copy_check(p));
     if (p->plan->until.wanted ? p->plan->until.time_ms == INT64_MAX : strcmp(p->o->name, "latest") == 0)
         TRY(owner_choice_check_regions(&p->request, p->owner));
     warn_of_replaced_region(p);
@@ -465,8 +478,8 @@ static enum err refuse_or_salvage(struct planning *p)
 
 static enum err read_and_choose(const struct repository *r, struct planning *p)
 {
-    TRY(catalog_read_with(repository_stored(r), (struct catalog_options){.ignored_generation = p->o->ignored_generation},
-                          &p->plan->catalog));
+    TRY(originals_read_catalog(repository_stored(r), (struct catalog_options){.ignored_generation = p->o->ignored_generation},
+                               &p->plan->until, &p->plan->catalog));
     p->c = p->plan->catalog;
     if (p->plan->until.before_entry)
         TRY(recent_entry_find(p->c, &p->plan->until, &p->entry_owner));

@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-enum { OVERDUE_MS = 15000, INTERVAL_S_OF_OLDER_VERSIONS = 60, LOOK_MS = 500, FLUSHES_APART_MS_MAX = 60000 };
+enum { INTERVAL_S_OF_OLDER_VERSIONS = 60, LOOK_MS = 500, FLUSHES_APART_MS_MAX = 60000 };
 
 /* ---- The entry ---- */
 
@@ -121,18 +121,25 @@ void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct 
 
 /* ---- The end of the log ---- */
 
+msec_t recent_round_of(const struct catalog_history *h)
+{
+    const struct catalog_run *r = h->last_run;
+    msec_t due_ms;
+
+    if (r == NULL || r->notes.stepped_down)
+        return 0;
+    due_ms = r->run.reached_ms + 1000 * (msec_t)(r->notes.interval_s > 0 ? r->notes.interval_s : INTERVAL_S_OF_OLDER_VERSIONS);
+    return clock_ms(CLOCK_REALTIME) < due_ms + RECENT_OVERDUE_MS ? due_ms : 0;
+}
+
 msec_t recent_next_round(const struct catalog *c, size_t owner, msec_t time_ms)
 {
-    msec_t now_ms = clock_ms(CLOCK_REALTIME), next_ms = 0;
+    msec_t next_ms = 0;
 
     for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++) {
-        const struct catalog_run *r = h->last_run;
-        msec_t due_ms;
+        const msec_t due_ms = h->owner == owner ? recent_round_of(h) : 0;
 
-        if (h->owner != owner || r == NULL || r->notes.stepped_down || r->run.reached_ms >= time_ms)
-            continue;
-        due_ms = r->run.reached_ms + 1000 * (msec_t)(r->notes.interval_s > 0 ? r->notes.interval_s : INTERVAL_S_OF_OLDER_VERSIONS);
-        if (now_ms < due_ms + OVERDUE_MS && (next_ms == 0 || due_ms < next_ms))
+        if (due_ms != 0 && h->last_run->run.reached_ms < time_ms && (next_ms == 0 || due_ms < next_ms))
             next_ms = due_ms;
     }
     return next_ms;

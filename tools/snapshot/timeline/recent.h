@@ -19,13 +19,17 @@ bool recent_entry_is_in(const struct catalog *c, const struct catalog_backup *b,
  */
 void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct until *u);
 
+/* When the master of a history should archive next; 0: it has never archived, has stepped down, or is overdue. */
+enum { RECENT_OVERDUE_MS = 15000 };
+msec_t recent_round_of(const struct catalog_history *h);
+
 /*
  * Returns the time at which the archive of this owner should get closer to `time_ms`; 0 if it is there already, or no master that lags
  * behind it still seems to be archiving.
  */
 msec_t recent_next_round(const struct catalog *c, size_t owner, msec_t time_ms);
 
-/* Sleeps until just after that round, and says so the first time. False: there is no such round before the deadline, in Unix time. */
+/* Sleeps until just after that round, and says so if `first`. False: there is no such round before the deadline, in Unix time. */
 enum { RECENT_WAIT_MS_MAX = 5 * 60 * 1000 };
 bool recent_wait(msec_t round_ms, msec_t deadline_ms, bool first);
 

@@ -1,0 +1,66 @@
+/*
+ * originals.c - see originals.h.
+ */
+#include "tools/snapshot/timeline/originals.h"
+
+#include "base/clock.h"
+#include "base/timestamp.h"
+#include "persistence/timeline/copies.h"
+#include "tools/snapshot/timeline/recent.h"
+
+#include <stdio.h>
+
+#define MOVED_OR_COPIED "a master has just started from a data folder that was moved or copied"
+
+static msec_t moment_of(const struct catalog_owner *o, const struct until *u)
+{
+    if (u->wanted)
+        return u->time_ms;
+    return o->newest != NULL ? o->newest->manifest.time_ms : 0;
+}
+
+/* The first round that is awaited; 0: none. */
+static msec_t awaited_round(const struct catalog *c, size_t owner, const struct until *u)
+{
+    msec_t first_ms = 0;
+
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+        const msec_t due_ms = recent_round_of(h);
+
+        if (due_ms == 0 || h->owner == CATALOG_NONE || (owner != CATALOG_NONE && h->owner != owner))
+            continue;
+        if ((first_ms == 0 || due_ms < first_ms) && copies_await(c, i, moment_of(&c->owners[h->owner], u)))
+            first_ms = due_ms;
+    }
+    return first_ms;
+}
+
+enum err originals_read_catalog(struct stored r, struct catalog_options o, const struct until *u, struct catalog **out)
+{
+    const msec_t deadline_ms = clock_ms(CLOCK_REALTIME) + RECENT_WAIT_MS_MAX;
+
+    for (bool first = true;; first = false) {
+        msec_t round_ms;
+
+        TRY(catalog_read_with(r, o, out));
+        round_ms = awaited_round(*out, CATALOG_NONE, u);
+        if (first && round_ms != 0 && round_ms <= deadline_ms)
+            fprintf(stderr, MOVED_OR_COPIED ": waiting to see whether its original still archives\n");
+        if (!recent_wait(round_ms, deadline_ms, false))
+            return OK;
+        catalog_free(*out);
+        *out = NULL;
+    }
+}
+
+enum err originals_check(const struct catalog *c, size_t owner, const struct until *u)
+{
+    const msec_t round_ms = awaited_round(c, owner, u);
+    char time[TIMESTAMP_TEXT_MAX];
+
+    if (round_ms == 0)
+        return OK;
+    return err_set(ERR_BUSY, MOVED_OR_COPIED ", and its original may still be running: the repository will show that by %s UTC",
+                   timestamp_format(round_ms + RECENT_OVERDUE_MS, time));
+}
