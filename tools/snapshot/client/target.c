@@ -233,9 +233,9 @@ static enum err read_evicted(struct target *t, size_t node, uint64_t *out)
     return OK;
 }
 
-enum err target_watch_evictions(struct target *t)
+enum err target_watch_evictions(struct target *t, bool is_empty)
 {
-    TRY(target_is_empty(t, &t->was_empty));
+    t->was_empty = is_empty;
     for (t->watched = 0; t->watched < t->count; t->watched++)
         TRY(read_evicted(t, t->watched, &t->nodes[t->watched].evicted));
     return OK;

@@ -19,7 +19,7 @@ enum err target_each_master(struct target *t, void *context, enum err (*visit)(v
  * A server at its limit accepts keys and evicts them again. After target_watch_evictions, target_check_evictions fails if a target that
  * was empty has evicted keys since. For any other it prints a warning, because those may have been keys of its clients.
  */
-enum err target_watch_evictions(struct target *t) WARN_UNUSED;
+enum err target_watch_evictions(struct target *t, bool is_empty) WARN_UNUSED;
 enum err target_check_evictions(struct target *t) WARN_UNUSED;
 
 /* Database db from here on; a cluster has 0 only. */

@@ -225,7 +225,7 @@ static enum err import_all(struct helper *h)
     TRY(target_open(&asked, &c.to));
     e = target_is_empty(c.to, &c.rows);
     if (e == OK)
-        e = target_watch_evictions(c.to);
+        e = target_watch_evictions(c.to, c.rows);
     progress_start(&progress);
     if (e == OK)
         e = keys_copy(&c);

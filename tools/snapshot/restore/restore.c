@@ -45,23 +45,25 @@ static enum err restore_keys(const struct repository *r, const struct plan *plan
     struct keys_copy c = {.pattern = key_pattern, .replace = key_replace, .progress = &progress};
     struct keys_from from = {.repository = r, .program = server_program, .sources = plan->sources};
     struct target_figures done;
-    enum err e = OK;
+    bool is_empty;
+    enum err e;
 
     if (node_number > (long)plan->sources.count)
         return err_set(ERR_INVALID, "backup %s has %zu nodes", plan->backup->name, plan->sources.count);
     if (node_number > 0)
         from.only = &plan->sources.all[node_number - 1];
     TRY(target_open(&asked, &c.to));
+    e = target_is_empty(c.to, &is_empty);
     if (strcmp(key_pattern, "*") == 0) {
         c.functions = &functions;
-        e = target_is_empty(c.to, &c.rows);
+        c.rows = is_empty;
     }
-    if (e == OK && into_empty && !c.rows) {
+    if (e == OK && into_empty && !is_empty) {
         target_close(c.to);
         return err_set(ERR_EXISTS, "the target holds keys, so nothing was restored: empty it, or use --keys '*' to add to them");
     }
     if (e == OK)
-        e = target_watch_evictions(c.to);
+        e = target_watch_evictions(c.to, is_empty);
     progress_start(&progress);
     if (e == OK)
         e = keys_copy_sources(&c, &from);
