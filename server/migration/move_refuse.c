@@ -36,16 +36,19 @@ static bool refuse_range(struct moves *m, struct slice first, struct slice last,
 /* Other side: who it is about is the other side of a job. Else any job will do. */
 static bool refuse_node(struct moves *m, const struct slice *other_side, char text[MOVE_MESSAGE_MAX])
 {
-    bool has = false;
+    bool has = false, may_be_stuck = false;
 
     pthread_mutex_lock(&m->lock);
-    for (const struct move *v = m->list; v != NULL && !has; v = v->next)
+    for (const struct move *v = m->list; v != NULL && !has; v = v->next) {
         has = !move_ended(v->state) && (other_side == NULL || slice_equal(*other_side, slice_str(v->import ? v->source : v->target)));
+        may_be_stuck = v->synchronous && !v->import && v->state == MOVE_HANDING_OVER;
+    }
     pthread_mutex_unlock(&m->lock);
     if (has)
-        snprintf(text, MOVE_MESSAGE_MAX, "ERR Slots are being moved as a whole %s (CLUSTER GETSLOTMIGRATIONS). "
-                                         "CLUSTER CANCELSLOTMIGRATIONS at their source gives that up",
-                 other_side != NULL ? "between that node and this one" : "from here or to here");
+        snprintf(text, MOVE_MESSAGE_MAX, "ERR Slots are being moved as a whole %s (CLUSTER GETSLOTMIGRATIONS). %s",
+                 other_side != NULL ? "between that node and this one" : "from here or to here",
+                 may_be_stuck ? "If no member of the target's shard can come back, CLUSTER SYNCSLOTS ABANDON name gives that up"
+                              : "CLUSTER CANCELSLOTMIGRATIONS at their source gives that up");
     return has;
 }
 

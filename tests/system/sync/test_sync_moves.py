@@ -121,6 +121,7 @@ def _() -> None:
         target.replica.kill()
         target.master.kill()
         true("Too late" in ask(source.master, "CLUSTER", "CANCELSLOTMIGRATIONS"), "it cannot be cancelled")
+        true("SYNCSLOTS ABANDON" in ask(source.master, "CLUSTER", "FORGET", moves(source.master)[0]["target_node"]), "the way out is named")
         source.master.restart()
         wait_until(lambda: [(job["name"], job["state"]) for job in moves(source.master)] == [(name, "handing-over")], 60, "it is resumed")
         wait_until(lambda: ask(source.master, "GET", tag_of(100)) == "None", 90, "other slots are served")
