@@ -355,13 +355,14 @@ static void section(void *context, struct buf *out)
 {
     struct archiver *a = context;
     bool on = has_repository(a);
+    const bool archives = on && is_master(a); /* the thread notices a change of the role only at its next look */
     msec_t since_ms;
 
     pthread_mutex_lock(&a->lock);
     since_ms = a->reached_ms > 0 ? a->reached_ms : a->began_ms; /* an archive that has never worked is late too */
     buf_append_format(out, "archive_enabled:%d\r\narchive_lag_seconds:%lld\r\narchive_lag_bytes:%" PRIu64 "\r\n", on,
-                      on && since_ms > 0 ? (long long)(clock_ms(CLOCK_REALTIME) - since_ms) / 1000 : -1,
-                      on && since_ms > 0 ? log_after(a, a->saved) : 0);
+                      archives && since_ms > 0 ? (long long)(clock_ms(CLOCK_REALTIME) - since_ms) / 1000 : -1,
+                      archives && since_ms > 0 ? log_after(a, a->saved) : 0);
     buf_append_format(out, "archive_last_error:%s\r\n", a->error);
     buf_append_format(out, "archive_settings_pending:%d\r\n", on && atomic_load(&a->settings_changed) != atomic_load(&a->settings_tried));
     pthread_mutex_unlock(&a->lock);
