@@ -13,9 +13,11 @@ static bool is_copy(const struct catalog_history *h)
     return h->original != CATALOG_NONE;
 }
 
-static bool is_cluster_master(const struct catalog_history *h)
+static bool is_elected_master(const struct catalog_history *h)
 {
-    return h->last_run != NULL && h->last_run->notes.node[0] != '\0' && h->last_run->notes.changes.count > 0;
+    const struct archive_notes *notes = h->last_run != NULL ? &h->last_run->notes : NULL;
+
+    return notes != NULL && (notes->group[0] != '\0' || (notes->node[0] != '\0' && notes->changes.count > 0));
 }
 
 /* A master that has stepped down without a failover has met one that had replaced it. */
@@ -44,7 +46,7 @@ static bool are_twins(const struct catalog *c, size_t one, size_t other)
     const struct catalog_history *a = &c->histories[one], *b = &c->histories[other];
 
     return a->started_ms + OVERLAP_MS_MIN < b->seen_ms && b->started_ms + OVERLAP_MS_MIN < a->seen_ms && !is_copy(a) && !is_copy(b) &&
-           (is_cluster_master(a) || is_cluster_master(b)) && a->generation.number == b->generation.number &&
+           (is_elected_master(a) || is_elected_master(b)) && a->generation.number == b->generation.number &&
            catalog_root_since_reset(c, one) == catalog_root_since_reset(c, other) && was_in_office(c, one) && was_in_office(c, other);
 }
 
@@ -66,6 +68,12 @@ static void mark_line(struct catalog *c, size_t first, size_t original)
             c->histories[i].original = original;
 }
 
+/* How long a master that still runs may stay unseen. */
+static msec_t patience_of(const struct catalog_history *h)
+{
+    return (h->last_run != NULL ? (msec_t)h->last_run->notes.interval_s * 1000 : 0) + CATALOG_SILENCE_MS_MAX;
+}
+
 /* ---- The copy's other shards ---- */
 
 static msec_t line_seen_ms(const struct catalog *c, size_t first)
@@ -85,13 +93,12 @@ static msec_t line_seen_ms(const struct catalog *c, size_t first)
 static bool belongs_to(const struct catalog *c, size_t history, const struct catalog_history *copy)
 {
     const struct catalog_history *h = &c->histories[history];
-    msec_t patience_ms;
+    const msec_t patience_ms = patience_of(h);
 
     if (is_copy(h) || h->last_run == NULL || copy->last_run == NULL || !peers_knew(copy->last_run, h->last_run->notes.node))
         return false;
     if (h->parent == CATALOG_NONE)
         return h->started_ms > copy->started_ms && h->started_ms <= copy->seen_ms;
-    patience_ms = (msec_t)h->last_run->notes.interval_s * 1000 + CATALOG_SILENCE_MS_MAX;
     return restored_is_marked_moved(h->replid) && h->started_ms + patience_ms > copy->started_ms &&
            h->started_ms < copy->started_ms + patience_ms && line_seen_ms(c, history) < h->started_ms + patience_ms;
 }
@@ -128,12 +135,14 @@ static bool has_archived_beside(const struct catalog_history *h, const struct ca
     return h->last_run != NULL && h->last_run->run.reached_ms > both_ms + OVERLAP_MS_MIN;
 }
 
+/* A moved master that had ended before the other one began was not beside it. */
 static bool may_be_copy_of(const struct catalog *c, size_t moved, size_t original, msec_t time_ms)
 {
-    const struct catalog_history *h = &c->histories[moved];
+    const struct catalog_history *h = &c->histories[moved], *other = &c->histories[original];
 
-    return h->owner == c->histories[original].owner && h->started_ms <= time_ms && restored_is_marked_moved(h->replid) &&
-           !catalog_descends(c, original, moved, &(lsn_t){0}) && catalog_root_since_reset(c, moved) == catalog_root_since_reset(c, original);
+    if (h->owner != other->owner || h->started_ms > time_ms || other->started_ms > h->seen_ms + patience_of(h))
+        return false;
+    return catalog_root_since_reset(c, moved) == catalog_root_since_reset(c, original) && first_move(c, moved, original) != CATALOG_NONE;
 }
 
 /* The original is awaited first, and the copy only if the original has gone on. */

@@ -1,5 +1,5 @@
 /*
- * copies.h - finds the histories of a cluster that was started from copies of all machines, and runs beside its original.
+ * copies.h - finds the histories of a cluster or group that was started from copies of all machines, and runs beside its original.
  *
  * Both clusters have the same node ids, so their peers do not tell them apart. But each master of the copy begins a history with the mark
  * of a moved folder (persistence/restored.h), and one cluster never has two masters of a shard that both know themselves to be in office.

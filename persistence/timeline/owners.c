@@ -10,7 +10,7 @@
  *     backup, as after SYNCSET RESET on an outdated copy.
  * (5) Two regions are one owner, even if both were active for a while. generations.h decides which of them counts. Only a discarded
  *     promotion is kept apart (discarded.h).
- * (6) So is a copy of a whole cluster that runs beside the original (copies.h).
+ * (6) So is a copy of a whole cluster or group that runs beside the original (copies.h).
  */
 #include "persistence/timeline/owners.h"
 

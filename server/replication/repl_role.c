@@ -55,16 +55,40 @@ enum err repl_role_follow(struct repl *r)
     return OK;
 }
 
+static void replid_draw(char out[HISTORY_ID_BYTES + 1])
+{
+    struct rng rng;
+
+    rng_seed(&rng, repl_random());
+    rng_hex(&rng, out, HISTORY_ID_BYTES);
+    out[HISTORY_ID_BYTES] = '\0';
+}
+
 enum err repl_role_begin_history(struct repl *r, msec_t complete_until_ms)
 {
-    char replid[HISTORY_ID_BYTES + 1] = "";
-    struct rng rng;
+    char replid[HISTORY_ID_BYTES + 1];
 
     if (complete_until_ms == LAST_WRITES_ALL)
         return wal_history_fork(r->wal, repl_random());
-    rng_seed(&rng, repl_random());
-    rng_hex(&rng, replid, HISTORY_ID_BYTES);
+    replid_draw(replid);
     restored_mark_unsure_after(replid, complete_until_ms);
+    return wal_history_adopt(r->wal, replid);
+}
+
+void repl_note_moved(struct repl *r)
+{
+    atomic_store(&r->role.is_moved, true);
+}
+
+/* An id has room for one mark, so this one gets an empty history before that of the promotion. */
+static enum err mark_if_moved(struct repl *r)
+{
+    char replid[HISTORY_ID_BYTES + 1];
+
+    if (!atomic_exchange(&r->role.is_moved, false))
+        return OK;
+    replid_draw(replid);
+    restored_mark_moved(replid);
     return wal_history_adopt(r->wal, replid);
 }
 
@@ -75,6 +99,7 @@ enum err repl_role_lead(struct repl *r)
     const bool is_member = !atomic_exchange(&r->role.is_reset, false) && repl_sync_is_on(r) && node_has_bus(r->node);
     const msec_t complete_until_ms = repl_link_complete_until(r);
 
+    TRY(mark_if_moved(r));
     TRY(repl_role_begin_history(r, is_member ? LAST_WRITES_ALL : complete_until_ms));
     TRY(repl_copy_lead(r));
     repl_sync_set_role(r, false);

@@ -3,7 +3,8 @@
  * the host's name and the identity of the folder, which differ in a copy; or the position that origin_disown was given.
  *
  * A folder that was merely moved looks like a copy. That is harmless: replicas continue without a full sync, and the repository treats the
- * new history as a successor unless the old one goes on beside it. A replica takes its master's history, so it needs none of its own.
+ * new history as a successor unless the old one goes on beside it. A replica takes its master's history, so it needs one of its own only
+ * if it is promoted before it has reached a master, as in a copy of all machines.
  */
 #include "server/snapshot/origin.h"
 
@@ -15,6 +16,7 @@
 #include "persistence/restored.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
+#include "server/replication/repl.h"
 #include "server/replication/state/repl_backup_times.h"
 
 #include <errno.h>
@@ -152,6 +154,8 @@ enum err origin_check(struct node *n)
     TRY(home_now(dir, home));
     if (strcmp(home, state.home) == 0)
         return OK;
+    if (node_is_replica(n))
+        repl_note_moved(node_replication(n));
     TRY(history_begin(n, restored_mark_moved));
     TRY(ancestors_end(n, state.home));
     return home_save(n, home);

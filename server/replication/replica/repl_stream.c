@@ -439,6 +439,7 @@ enum err repl_stream_run(struct repl_wire *w, const struct repl_peer_history *ma
         st.a.db = 0;
     repl_ready_begin(r, master);
     repl_copy_set_confirmed(r, true);
+    atomic_store(&r->role.is_moved, false);
     st.synchronous = repl_sync_stream_begin(r);
     atomic_store(&r->link.state, REPL_LINK_CONNECTED);
     e = follow(&st);

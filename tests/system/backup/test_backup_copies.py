@@ -1,12 +1,14 @@
-"""A cluster that is started from copies of all machines, and shares the repository of its original."""
+"""A cluster or group that is started from copies of all machines, and shares the repository of its original."""
 import contextlib
 import shutil
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 from harness.cluster import Cluster
+from harness.group import Group
 from harness.in_sync import wait_field
 from harness.one_shard import make_shard
 from harness.replicas import wait_caught_up
@@ -23,19 +25,24 @@ def copy_data(node: Server, folder: str) -> str:
     return shutil.copytree(node.folder, folder, ignore=shutil.ignore_patterns("node.conf"), dirs_exist_ok=True)
 
 
-@contextlib.contextmanager
-def copy_of(cluster: Cluster, repository: Repository) -> Iterator[Cluster]:
-    """Copies the folders of a cluster, which is stopped for that. The copies have other ports, and know only each other's."""
-    copy = Cluster(len(cluster.nodes), create=False, **archiving(repository))
-    for node in cluster.nodes:
+def copy_folders(nodes: Sequence[Server], twins: Sequence[Server]) -> None:
+    """The nodes are stopped for that. The twins have other ports, and know only each other's."""
+    for node in nodes:
         node.stop()
-    for node, twin in zip(cluster.nodes, copy.nodes):
+    for node, twin in zip(nodes, twins):
         copy_data(node, twin.folder)
         text = Path(twin.folder, "nodes.conf").read_text()
-        for old, new in zip(cluster.nodes, copy.nodes):
+        for old, new in zip(nodes, twins):
             text = text.replace(f":{old.port}@{old.port + 10000},", f":{new.port}@{new.port + 10000},")
         Path(twin.folder, "nodes.conf").write_text(text)
+    for node in nodes:
         node.start()
+
+
+@contextlib.contextmanager
+def copy_of(cluster: Cluster, repository: Repository) -> Iterator[Cluster]:
+    copy = Cluster(len(cluster.nodes), create=False, **archiving(repository))
+    copy_folders(cluster.nodes, copy.nodes)
     with copy:
         cluster.wait_ok()
         copy.wait_ok()
@@ -127,6 +134,36 @@ def failover_after_copy() -> None:
     production, _ = (owner["id"] for owner in owners(repository))
     for moment in (both_ran, "latest"):
         equal(restored_keys(repository, f"--until={moment}", f"--owner={production}"), [b"production"])
+
+
+def add_group_test(with_master: bool) -> None:
+    @test(f"a copy of a group {'with' if with_master else 'without'} its master is an owner of its own")
+    def _() -> None:
+        repository = Repository()
+        options: dict[str, Any] = archiving(repository)
+        with Group(**options) as group, Group(start=False, **options) as copy:
+            master = group.wait_healthy()
+            must(master, "SET", "common", 1)
+            repository.backup(master)
+            archive_for_a_while(master)
+            copy_folders(group.nodes, copy.nodes)
+            twins = [twin for node, twin in zip(group.nodes, copy.nodes) if with_master or node is not master]
+            for twin in twins:
+                twin.start()
+            masters = group.master(), copy.master(twins)
+            must(masters[0], "SET", "production", 1)
+            must(masters[1], "SET", "staging", 1)
+            archive_for_a_while(*masters)
+            true("--owner" in refusal_of_latest(repository, "--until=latest"), "either may be the real one")
+            repository.backup(masters[1])
+            true("--owner" in refusal_of_latest(repository), "the copy's backup is not the original's latest")
+        production, other = (owner["id"] for owner in owners(repository))
+        equal(restored_keys(repository, "--until=latest", f"--owner={production}"), [b"common", b"production"])
+        equal(restored_keys(repository, "--until=latest", f"--owner={other}"), [b"common", b"staging"])
+
+
+add_group_test(True)
+add_group_test(False)
 
 
 @test("a cluster whose folders have all been moved stays one owner")

@@ -60,6 +60,7 @@ struct life {
     unsigned shard_count, site_count;
     struct region active, other;
     bool other_runs; /* beside the active region: it has been replaced, or is a test */
+    bool folders_move; /* of the replicas that take over now */
     struct buf frames, story;
     struct term terms[TERMS_MAX];
     struct life_moment moments[LIFE_TICKS_MAX];
@@ -346,6 +347,16 @@ static void slots_note(struct life *l, struct region *r, unsigned range, enum ar
         &(struct archive_change){l->now_ms, l->now_ms, r->epoch, first, (slot_t)(first + LIFE_RANGE_SLOTS - 1), (uint8_t)state});
 }
 
+/* A replica whose folder was moved begins an empty history before it takes over. */
+static void mark_moved(struct life *l, struct history *h, lsn_t tail)
+{
+    char replid[HISTORY_ID_BYTES + 1] = "";
+
+    rng_hex(&l->rng, replid, HISTORY_ID_BYTES);
+    restored_mark_moved(replid);
+    history_fork(h, replid, tail);
+}
+
 /* unsure: the new master cannot vouch for the last writes of the old one. */
 static void term_begin(struct life *l, struct region *r, unsigned shard, bool unsure)
 {
@@ -361,6 +372,8 @@ static void term_begin(struct life *l, struct region *r, unsigned shard, bool un
         (struct term){.history = {.generation = 1, .boot = "none"}, .notes = {.started_ms = l->now_ms, .interval_s = 1}, .parent = s->term};
     if (s->term != NULL) {
         t->history = s->term->history;
+        if (l->folders_move && below(l, 3) == 0)
+            mark_moved(l, &t->history, s->tail);
         history_fork(&t->history, replid, s->tail);
     }
     memcpy(t->history.replid, replid, sizeof replid);
@@ -459,7 +472,9 @@ static void fail_over(struct life *l, struct region *r)
     pass(l, kind == HANDOVER ? 0 : 2);
     master = r->shards[shard];
     r->shards[shard] = replica;
+    l->folders_move = kind == CRASH;
     term_begin(l, r, shard, kind != CRASH);
+    l->folders_move = false;
     remember(l);
     if (r == &l->active && below(l, 3) == 0)
         back_up_replaced(l, shard, l->o.group ? &replica : &master); /* a group backs up only committed writes */
@@ -561,7 +576,9 @@ static void promote(struct life *l)
     old = l->active;
     l->active = l->other;
     l->other = old;
+    l->folders_move = true;
     activate(l, &l->active, "promotion of site");
+    l->folders_move = false;
     if (!uses_repository(l, &l->active) || below(l, 2) == 0)
         return;
     l->other_runs = true;
