@@ -22,7 +22,7 @@ enum err origin_accept_loss(struct node *n) WARN_UNUSED;
 /* What this master has logged since that position, where it started, may collide with what a later state of it had logged there. */
 enum err origin_branch_at(struct node *n, lsn_t common) WARN_UNUSED;
 
-/* Before the node archives, or may take over from one that does: records where the log folder is, so that a later start notices a copy of it. */
+/* On a node with a repository: records where the log folder is, so that a later start notices a copy of it. */
 enum err origin_record(struct node *n) WARN_UNUSED;
 
 /* Makes the next start treat the folder as a copy, which has only the log up to `common` in common with the original. */

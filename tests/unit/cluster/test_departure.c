@@ -11,7 +11,8 @@ static const slot_t offered_slot = 100;
 
 static void offer(struct town *t, slot_t slot)
 {
-    lab_step(&t->l, &(struct cluster_event){.type = CLUSTER_EVENT_DEPARTING, .bytes = slice_str(t->d->id), .slots = &slot, .slot_count = 1});
+    lab_step(&t->l,
+             &(struct cluster_event){.type = CLUSTER_EVENT_DEPARTING, .bytes = slice_str(t->d->id), .slots = &slot, .slot_count = 1});
 }
 
 static void let_time_pass(struct town *t, unsigned timeouts)

@@ -59,7 +59,7 @@ struct life {
     msec_t now_ms;
     unsigned shard_count, site_count;
     struct region active, other;
-    bool other_runs; /* beside the active region: it has been replaced, or is a test */
+    bool other_runs;   /* beside the active region: it has been replaced, or is a test */
     bool folders_move; /* of the replicas that take over now */
     struct buf frames, story;
     struct term terms[TERMS_MAX];
