@@ -44,6 +44,16 @@ struct handover_owners handover_owners(const struct cluster *core, const struct 
     return o;
 }
 
+bool handover_has_arrived(const struct cluster *core, const struct handover *h)
+{
+    const struct node *target = node_find(core, h->target);
+
+    for (size_t i = 0; i < h->slot_count; i++)
+        if (target == NULL || core->owner[h->slots[i]] == NULL || !node_same_shard(core->owner[h->slots[i]], target))
+            return false;
+    return true;
+}
+
 static enum handover_problem slot_problem(const struct cluster *core, const struct handover *h, slot_t slot)
 {
     const enum ledger_slot state = ledger_slot_state(core, slot);
@@ -163,7 +173,7 @@ enum handover_verdict handover_judge(const struct cluster *core, const struct ha
     if (o.targets > 0)
         return HANDOVER_CLAIMED;
     if (o.mine == 0) /* they are somebody else's, who was elected. If the target's successor has only some, its claim may yet come */
-        return HANDOVER_NOT_CLAIMED;
+        return handover_has_arrived(core, h) ? HANDOVER_CLAIMED : HANDOVER_NOT_CLAIMED;
     if (*since == 0 || (!state_is_heard(core) && (core->planted_bugs & CLUSTER_BUG_TAKE_BACK_CUT_OFF) == 0))
         *since = core->now;
     return is_overdue(core, *since) ? HANDOVER_TAKE_BACK : HANDOVER_UNKNOWN;
@@ -190,7 +200,7 @@ enum handover_end handover_end_of(const struct cluster *core, const struct hando
         if (owner == NULL || slots_retained(core, slot) || (!node_is_master(core->myself) && bit_get(core->claimed, slot)))
             end = HANDOVER_PENDING;
     }
-    return end;
+    return end == HANDOVER_SETTLED && !handover_has_arrived(core, h) ? HANDOVER_ELSEWHERE : end;
 }
 
 bool handover_may_take_back(const struct cluster *core, const struct handover *h)

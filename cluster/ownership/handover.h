@@ -23,6 +23,9 @@ struct handover_owners {
 };
 struct handover_owners handover_owners(const struct cluster *core, const struct handover *h);
 
+/* Whether all of them belong to the target, or to a successor of it. */
+bool handover_has_arrived(const struct cluster *core, const struct handover *h);
+
 /* ---- Target ---- */
 
 enum handover_problem {
@@ -80,7 +83,7 @@ bool handover_claimed(const struct cluster *core, const struct handover *h);
 bool handover_may_finish(const struct cluster *core, const struct handover *h);
 
 enum handover_verdict {
-    HANDOVER_CLAIMED,     /* the target has them */
+    HANDOVER_CLAIMED,     /* the target has them, or its successor has them all */
     HANDOVER_NOT_CLAIMED, /* and it will not */
     HANDOVER_UNKNOWN,     /* writes wait on */
     HANDOVER_TAKE_BACK,   /* the target stays away, and nobody heard of a claim: take back those that are mine, above handover_above() */
@@ -96,9 +99,10 @@ enum handover_verdict handover_judge(const struct cluster *core, const struct ha
 bool handover_target_is_silent(const struct cluster *core, const struct handover *h);
 
 enum handover_end {
-    HANDOVER_SETTLED,  /* the slots have left for good */
-    HANDOVER_PENDING,  /* the claim is not known to be settled (departure.h) */
-    HANDOVER_RETURNED, /* this node has some of them again, or a replica that was elected in its place */
+    HANDOVER_SETTLED,   /* the target or its successor has the slots for good */
+    HANDOVER_PENDING,   /* the claim is not known to be settled (departure.h) */
+    HANDOVER_RETURNED,  /* this node has some of them again, or a replica that was elected in its place */
+    HANDOVER_ELSEWHERE, /* a third shard has some of them */
 };
 
 /* What has become of a claim that this node has heard. shard: its own shard id at the time of the offer. */

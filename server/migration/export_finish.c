@@ -287,6 +287,8 @@ static enum err await_settled(struct depart *d, struct ending *ending)
             return undecided(d);
         if (ending->end == HANDOVER_RETURNED)
             return err_set(ERR_INVALID, "a node failed before the target's claim was settled, and the slots have come back to this shard");
+        if (ending->end == HANDOVER_ELSEWHERE)
+            return err_set(ERR_INVALID, "another shard than the target's has got some of the slots: CLUSTER NODES shows their owner");
         clock_nap_ms(pause_ms);
     }
 }

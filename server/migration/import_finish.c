@@ -111,6 +111,32 @@ static bool let_go(struct move *v)
     return true;
 }
 
+struct ownership {
+    struct handover job;
+    bool has_arrived;
+};
+
+static void read_ownership(void *context, struct cluster *core)
+{
+    struct ownership *o = context;
+
+    o->has_arrived = handover_has_arrived(core, &o->job);
+}
+
+/* The claim is not open any more: a majority has accepted it, or it has yielded. */
+static void end_claimed(struct move *v)
+{
+    struct ownership o = {.job = move_handover(v)};
+
+    if (!let_go(v))
+        return;
+    cluster_service_read(v->moves->service, read_ownership, &o);
+    if (o.has_arrived)
+        move_set_state(v, MOVE_SUCCESS, NULL);
+    else
+        move_set_state(v, MOVE_FAILED, "this node lost the slots before a majority had accepted its claim");
+}
+
 void arrive_end_claimed(struct moves *m)
 {
     struct move *v;
@@ -125,8 +151,7 @@ void arrive_end_claimed(struct moves *m)
         pthread_mutex_unlock(&m->lock);
         if (v == NULL)
             return;
-        if (let_go(v))
-            move_set_state(v, MOVE_SUCCESS, NULL);
+        end_claimed(v);
     }
 }
 
@@ -260,8 +285,8 @@ static enum err claim(struct moves *m, struct call *c, struct move *v, uint64_t 
     move_set_state(v, MOVE_CONFIRMING, NULL);
     atomic_store(&v->holding, true);
     (void)moves_tell_replicas(m, true);
-    if (wait_settled(m, CONFIRM_MS) && let_go(v))
-        move_set_state(v, MOVE_SUCCESS, NULL);
+    if (wait_settled(m, CONFIRM_MS))
+        end_claimed(v);
     move_step_delay(v, MOVE_STEP_CLAIMED);
     pthread_mutex_lock(&m->lock);
     v->attached = false; /* it may be freed from here on */
