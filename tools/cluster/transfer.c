@@ -183,6 +183,14 @@ static enum err follow(struct transfer *t)
     return OK;
 }
 
+/* The target may have been failed over since. */
+static bool is_in_shard_of(const struct node_table *before, const struct node_row *owner, const struct node_row *target)
+{
+    const struct node_row *earlier = node_table_find(before, owner->id);
+
+    return earlier == target || (earlier != NULL && strcmp(earlier->master, target->id) == 0);
+}
+
 static bool lists_new_owners(const struct transfer *t, struct slice nodes)
 {
     const struct node_table *before = &t->map->table;
@@ -193,7 +201,7 @@ static bool lists_new_owners(const struct transfer *t, struct slice nodes)
         const struct node_row *owner = slot_map_owner(&view, slot);
 
         if (t->owners[slot] != before->owners[slot])
-            agrees = owner != NULL && strcmp(owner->id, before->rows[t->owners[slot] - 1].id) == 0;
+            agrees = owner != NULL && is_in_shard_of(before, owner, &before->rows[t->owners[slot] - 1]);
     }
     node_table_fini(&view);
     return agrees;
