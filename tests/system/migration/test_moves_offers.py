@@ -1,7 +1,9 @@
 """The end of an atomic migration, from the source's offer until the claim is settled, while other things happen to both sides."""
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.cluster import Cluster
+from harness.cluster_tool import tool
 from harness.moving import fill, moves, ranges_of, start, whole
 from harness.moving_replicas import OPTIONS, SLOT, add_replica
 from harness.netns import Network
@@ -181,6 +183,39 @@ def _() -> None:
             target.resume()
         equal(await_export(source), "failed")
         true("has been silent" in moves(source)[0]["message"], str(moves(source)))
+
+
+@test("a target whose claim nobody has heard reports a failure when it learns that the source has taken the slots back")
+def _() -> None:
+    with Network(3) as net, Cluster(3, network=net, enable_debug_command="yes", cluster_node_timeout="1000") as cluster:
+        source, target, other = cluster.nodes
+        hold_at("reserved", cluster, source, target)
+        net.partition([source, other], [target])
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 0)
+        equal(await_export(source), "failed")
+        net.heal()
+        wait_until(lambda: state_of(target, "IMPORT") in ("success", "failed"), 60, "the import ends")
+        equal(state_of(target, "IMPORT"), "failed")
+
+
+@test("cairn-cluster move succeeds if the target freezes after its claim, and its successor has the slots")
+def _() -> None:
+    with Cluster(6, replicas=1, enable_debug_command="yes", cluster_node_timeout="2000") as cluster, ThreadPoolExecutor() as pool:
+        ready(cluster)
+        (source, _), (target, successor), _ = pairs(cluster)
+        slot = ranges_of(cluster, source)[0][0]
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 30000, "claimed")
+        moving = pool.submit(tool, "move", source.address, "--to", target.address, "--range", f"{slot}-{slot}")
+        wait_until(lambda: "step=claimed" in target.log_tail(10000), 30, "the target has claimed the slot")
+        wait_caught_up(successor, target)
+        target.pause()
+        try:
+            must(successor, "CLUSTER", "FAILOVER", "FORCE")
+            equal(await_export(source), "success")
+        finally:
+            target.resume()
+        moving.result()
+        true(cluster.owner(slot, source) is successor, "the successor has the slot")
 
 
 @test("the slots come back, and the target is replaced, when it dies after a claim that only the source has heard", seconds=240)
