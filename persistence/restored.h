@@ -12,7 +12,8 @@
  * A fifth mark says that a history may lack the last writes that its predecessor acknowledged, as after the promotion of an asynchronous
  * replica that was cut off. A restore then does not take its log for the predecessor's last moments (timeline/takeover.h).
  *
- * A sixth mark says that the data folder has been moved or copied. Only the repository can show which (timeline/copies.h).
+ * A sixth mark says that the data folder may be a copy: it has been moved, or its machine has rebooted. Only the repository can show
+ * whether it is one (timeline/copies.h).
  */
 #ifndef CAIRN_PERSISTENCE_RESTORED_H
 #define CAIRN_PERSISTENCE_RESTORED_H

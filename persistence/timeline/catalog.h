@@ -32,6 +32,7 @@ struct catalog_history {
     msec_t superseded_ms; /* when another region became active (generations.h); 0: never */
     bool discarded;       /* it belongs to a promotion that the replaced region has survived (discarded.h) */
     size_t original;      /* if it belongs to a copy of a cluster: a history of the original (copies.h); CATALOG_NONE */
+    bool is_ambiguous;    /* it may be of the copy or of the original (copies.h) */
     /* What the archived frames around its fork show (inherited.h); 0: not known. */
     msec_t inherited_ms;                   /* it has its parent's writes from before this time */
     msec_t first_frame_ms;                 /* the time of its first own frame */

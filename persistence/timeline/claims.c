@@ -434,7 +434,11 @@ static void slot_settle(struct claims *c, unsigned slot)
         closed_slot_settle(c, slot);
     if (best->history == CATALOG_NONE)
         return;
-    if (has_ended_too_soon(c, slot))
+    if (c->catalog->histories[best->history].is_ambiguous)
+        lack_add(c->lacks, slot, LACK_GAP,
+                 "this cluster and a copy of it started at the same time, and their logs cannot be told apart: restore a backup without "
+                 "--until, and give each cluster a new repository");
+    else if (has_ended_too_soon(c, slot))
         ended_claim_explain(c, slot);
     else if (best->run != NULL && is_removed(c, best->run))
         lack_add(c->lacks, slot, LACK_NO_OWNER, "only a master that was removed from the cluster has archived slot %u for that time", slot);

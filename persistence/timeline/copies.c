@@ -4,7 +4,10 @@
 #include "persistence/timeline/copies.h"
 
 #include "persistence/restored.h"
+#include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
+
+#include <stdlib.h>
 
 enum { OVERLAP_MS_MIN = 3000 }; /* more than the clocks differ, and than an archiver needs to notice a failover */
 
@@ -86,6 +89,17 @@ static msec_t line_seen_ms(const struct catalog *c, size_t first)
     return seen_ms;
 }
 
+/* After a reboot the original's masters have the mark too. Such a one has a copy of its own, or has begun with the original. */
+static bool is_of_original(const struct catalog *c, size_t history, const struct catalog_history *copy)
+{
+    const msec_t started_ms = c->histories[history].started_ms;
+
+    for (size_t i = 0; i < c->history_count; i++)
+        if (is_copy(&c->histories[i]) && catalog_descends(c, c->histories[i].original, history, &(lsn_t){0}))
+            return true;
+    return llabs(started_ms - c->histories[copy->original].started_ms) < llabs(started_ms - copy->started_ms);
+}
+
 /*
  * A new shard is known only in the cluster that has added it. A moved master that has begun with the copy counts as a part of it, but only
  * until its original would have archived again: it may just as well be the original's own.
@@ -100,7 +114,8 @@ static bool belongs_to(const struct catalog *c, size_t history, const struct cat
     if (h->parent == CATALOG_NONE)
         return h->started_ms > copy->started_ms && h->started_ms <= copy->seen_ms;
     return restored_is_marked_moved(h->replid) && h->started_ms + patience_ms > copy->started_ms &&
-           h->started_ms < copy->started_ms + patience_ms && line_seen_ms(c, history) < h->started_ms + patience_ms;
+           h->started_ms < copy->started_ms + patience_ms && line_seen_ms(c, history) < h->started_ms + patience_ms &&
+           !is_of_original(c, history, copy);
 }
 
 static void spread(struct catalog *c, const size_t *order, size_t count)
@@ -109,6 +124,37 @@ static void spread(struct catalog *c, const size_t *order, size_t count)
         for (size_t k = 0; k < count && is_copy(&c->histories[order[i]]); k++)
             if (belongs_to(c, order[k], &c->histories[order[i]]))
                 mark_line(c, order[k], c->histories[order[i]].original);
+}
+
+/* Whether the original of one shard has begun with the mark about when the copy of another did, or after that. */
+static bool are_interleaved(const struct catalog *c, size_t copy, size_t other_copy)
+{
+    const struct catalog_history *h = &c->histories[copy];
+    const size_t other = c->histories[other_copy].original;
+    const struct catalog_history *original = &c->histories[other];
+
+    if (h->last_run == NULL || original->last_run == NULL || catalog_root(c, copy) == catalog_root(c, other))
+        return false;
+    return original->started_ms + OVERLAP_MS_MIN > h->started_ms && original->started_ms < h->started_ms + patience_of(h) &&
+           peers_knew(h->last_run, original->last_run->notes.node) && first_move(c, other, other_copy) != CATALOG_NONE;
+}
+
+static void mark_ambiguous(struct catalog *c, size_t copy)
+{
+    for (size_t i = 0; i < c->history_count; i++)
+        c->histories[i].is_ambiguous |=
+            catalog_descends(c, i, copy, &(lsn_t){0}) ||
+            (catalog_descends(c, i, c->histories[copy].original, &(lsn_t){0}) && first_move(c, i, copy) != CATALOG_NONE);
+}
+
+static void find_ambiguous(struct catalog *c, const size_t *order, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; k < count && is_copy(&c->histories[order[i]]); k++)
+            if (is_copy(&c->histories[order[k]]) && are_interleaved(c, order[i], order[k])) {
+                mark_ambiguous(c, order[i]);
+                mark_ambiguous(c, order[k]);
+            }
 }
 
 void copies_find(struct catalog *c, const size_t *order, size_t count)
@@ -123,7 +169,113 @@ void copies_find(struct catalog *c, const size_t *order, size_t count)
             if (!is_copy(&c->histories[order[later]]))
                 mark_line(c, first_move(c, order[earlier], order[later]), order[later]);
         }
+    find_ambiguous(c, order, count);
     spread(c, order, count);
+}
+
+/* ---- Copies that start when the original has stopped ---- */
+
+struct outdated {
+    struct catalog *c;
+    bool (*has_writes)(void *context, size_t history, lsn_t after);
+    void *context;
+};
+
+/* The oldest history of a moved folder that this one continues, and that had not begun before that time; CATALOG_NONE: there is none. */
+static size_t move_since(const struct catalog *c, size_t history, msec_t since_ms)
+{
+    size_t found = CATALOG_NONE;
+
+    for (size_t i = history; i != CATALOG_NONE; i = c->histories[i].parent) {
+        if (c->histories[i].started_ms != 0 && c->histories[i].started_ms < since_ms)
+            break;
+        if (restored_is_marked_moved(c->histories[i].replid))
+            found = i;
+    }
+    return found;
+}
+
+/* The history that was seen last before this one, if a folder has been moved in between; otherwise CATALOG_NONE. */
+static size_t moved_from(const struct catalog *c, size_t history)
+{
+    size_t before = c->histories[history].parent;
+
+    while (before != CATALOG_NONE && c->histories[before].owner == CATALOG_NONE)
+        before = c->histories[before].parent;
+    if (before == CATALOG_NONE || c->histories[before].owner != c->histories[history].owner ||
+        generations_differ(&c->histories[before], &c->histories[history]))
+        return CATALOG_NONE;
+    return first_move(c, history, before) != CATALOG_NONE ? before : CATALOG_NONE;
+}
+
+/* Whether the original, or a master that took over from it, had gone on from where the folder was copied. */
+static bool lacks_writes(const struct outdated *o, size_t moved, size_t original)
+{
+    const struct catalog *c = o->c;
+    lsn_t branch = 0, end;
+
+    (void)catalog_descends(c, moved, original, &branch);
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+
+        if (i != original && h->owner == c->histories[moved].owner && h->wrote && h->started_ms < c->histories[moved].started_ms &&
+            catalog_descends(c, i, original, &end) && end >= branch)
+            return true;
+    }
+    return o->has_writes(o->context, original, branch);
+}
+
+static bool has_moved_folder(const struct catalog *c, size_t root, msec_t since_ms)
+{
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner != CATALOG_NONE && catalog_root(c, i) == root && move_since(c, i, since_ms) != CATALOG_NONE)
+            return true;
+    return false;
+}
+
+static bool is_of_later_shard(const struct catalog *c, size_t history, const struct catalog_history *moved)
+{
+    return c->histories[catalog_root(c, history)].started_ms > moved->started_ms;
+}
+
+/* Whether every shard that has served since that time has a master whose folder was moved since. */
+static bool have_all_moved(const struct catalog *c, const struct catalog_history *moved, msec_t since_ms)
+{
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+
+        if (h->owner == moved->owner && h->seen_ms >= since_ms && (is_elected_master(h) || h->backed_up != 0) &&
+            !is_of_later_shard(c, i, moved) && !has_moved_folder(c, catalog_root(c, i), since_ms))
+            return false;
+    }
+    return true;
+}
+
+static bool mark_if_outdated(const struct outdated *o, size_t history)
+{
+    struct catalog *c = o->c;
+    const struct catalog_history *moved = &c->histories[history];
+    const msec_t since_ms = moved->started_ms - patience_of(moved);
+    const size_t original = moved_from(c, history);
+
+    if (!restored_is_marked_moved(moved->replid) && moved->group_id == NULL) /* a promoted replica may lag, except in a group */
+        return false;
+    if (original == CATALOG_NONE || !have_all_moved(c, moved, since_ms) || !lacks_writes(o, history, original))
+        return false;
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner == moved->owner)
+            mark_line(c, is_of_later_shard(c, i, moved) ? i : move_since(c, i, since_ms), original);
+    return is_copy(moved);
+}
+
+bool copies_find_outdated(struct catalog *c, bool (*has_writes)(void *context, size_t history, lsn_t after), void *context)
+{
+    const struct outdated o = {.c = c, .has_writes = has_writes, .context = context};
+
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner != CATALOG_NONE && !is_copy(&c->histories[i]) && mark_if_outdated(&o, i))
+            return true;
+    return false;
 }
 
 /* ---- Before that is known ---- */

@@ -9,8 +9,19 @@
 
 #include "persistence/timeline/catalog.h"
 
-/* Sets `original` of all histories. order: those that a backup or the archive has seen, by their start. */
+/*
+ * Sets `original` of all histories. If the original's masters have the mark too, as after a reboot, the side that began later is the copy.
+ * If the two sides began at the same time, nothing shows which shards belong together, and this sets `is_ambiguous`.
+ * order: those that a backup or the archive has seen, by their start.
+ */
 void copies_find(struct catalog *c, const size_t *order, size_t count);
+
+/*
+ * Finds copies that have started only after their original had stopped, and lack writes that it has archived or backed up. All shards must
+ * have been copied: a cluster that goes on with one old folder has merely lost writes. Call it when the owners are assigned, and assign
+ * them again if it returns true. has_writes: whether a history has a change of data after a position.
+ */
+bool copies_find_outdated(struct catalog *c, bool (*has_writes)(void *context, size_t history, lsn_t after), void *context);
 
 /*
  * Whether a later round of this master's archive could still show that a folder, which seems to have been moved by that time, is a copy.

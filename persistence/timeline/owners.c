@@ -10,7 +10,7 @@
  *     backup, as after SYNCSET RESET on an outdated copy.
  * (5) Two regions are one owner, even if both were active for a while. generations.h decides which of them counts. Only a discarded
  *     promotion is kept apart (discarded.h).
- * (6) So is a copy of a whole cluster or group that runs beside the original (copies.h).
+ * (6) So is a copy of a whole cluster or group that runs beside the original, or lacks its writes (copies.h).
  */
 #include "persistence/timeline/owners.h"
 
@@ -185,6 +185,13 @@ static bool has_backup_beyond(const struct catalog *c, size_t history, lsn_t bra
                 !(node == 0 && b->settings.is_uncommitted && b->manifest.time_ms > replaced_ms))
                 return true;
     return false;
+}
+
+static bool has_writes_after(void *grouping, size_t history, lsn_t position)
+{
+    struct grouping *g = grouping;
+
+    return has_backup_beyond(g->c, history, position, 0) || first_write(g, history, position, 0) != 0;
 }
 
 /* A master that was failed over at its end had not been replaced by an earlier promotion, which was then an experiment. */
@@ -466,7 +473,7 @@ enum err owners_assign(struct catalog *c)
     copies_find(c, order, count);
     do /* a second promotion with the same number joins its real owner only when the first is out of the way */
         group_all(&g, order, count);
-    while (discarded_find(c));
+    while (discarded_find(c) || copies_find_outdated(c, has_writes_after, &g));
     free(g.group);
     free(g.beside);
     free(g.overlaps);

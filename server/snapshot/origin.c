@@ -1,10 +1,11 @@
 /*
  * origin.c - see origin.h. cairn-snapshot leaves the file `restored` (persistence/restored.h). The field `home` of the control file holds
- * the host's name and the identity of the folder, which differ in a copy; or the position that origin_disown was given.
+ * the host's name, the identity of the folder, its device and the boot id; or the position that origin_disown was given. The clone of a
+ * disk or a machine differs only in the last two.
  *
- * A folder that was merely moved looks like a copy. That is harmless: replicas continue without a full sync, and the repository treats the
- * new history as a successor unless the old one goes on beside it. A replica takes its master's history, so it needs one of its own only
- * if it is promoted before it has reached a master, as in a copy of all machines.
+ * A folder that was merely moved, or whose machine has rebooted, looks like a copy. That is harmless: replicas continue without a full
+ * sync, and the repository treats the new history as a successor unless the old one has gone on. A replica takes its master's history, so
+ * it needs one of its own only if it is promoted before it has reached a master, as in a copy of all machines.
  */
 #include "server/snapshot/origin.h"
 
@@ -30,15 +31,25 @@
 
 static enum err home_now(const char *dir, char out[CONTROL_TEXT_MAX])
 {
-    char host[HOST_NAME_MAX + 1] = "";
+    char host[HOST_NAME_MAX + 1] = "", boot[VFS_BOOT_MAX];
+    struct vfs *vfs = vfs_posix();
     struct statx s;
 
     if (statx(AT_FDCWD, dir, 0, STATX_INO | STATX_BTIME, &s) != 0)
         return err_set(ERR_IO, "%s: %s", dir, strerror(errno));
     (void)gethostname(host, sizeof host - 1);
-    snprintf(out, CONTROL_TEXT_MAX, "%s %llu %lld", host, (unsigned long long)s.stx_ino,
-             (s.stx_mask & STATX_BTIME) != 0 ? (long long)s.stx_btime.tv_sec : 0);
+    vfs->boot(vfs->context, boot);
+    snprintf(out, CONTROL_TEXT_MAX, "%s %llu %lld @%u:%u %s", host, (unsigned long long)s.stx_ino,
+             (s.stx_mask & STATX_BTIME) != 0 ? (long long)s.stx_btime.tv_sec : 0, s.stx_dev_major, s.stx_dev_minor, boot);
     return OK;
+}
+
+/* Earlier versions recorded only what comes before the device. */
+static bool is_same_home(const char *recorded, const char *now)
+{
+    const size_t size = strlen(recorded);
+
+    return strncmp(recorded, now, size) == 0 && (now[size] == '\0' || strncmp(now + size, " @", 2) == 0);
 }
 
 static enum err home_save(struct node *n, const char *home)
@@ -152,7 +163,7 @@ enum err origin_check(struct node *n)
     if (state.home[0] == '\0')
         return OK;
     TRY(home_now(dir, home));
-    if (strcmp(home, state.home) == 0)
+    if (is_same_home(state.home, home))
         return OK;
     if (node_is_replica(n))
         repl_note_moved(node_replication(n));

@@ -2,6 +2,7 @@
 import contextlib
 import shutil
 import time
+import uuid
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -11,6 +12,7 @@ from harness.cluster import Cluster
 from harness.group import Group
 from harness.in_sync import wait_field
 from harness.one_shard import make_shard
+from harness.powercut import shim
 from harness.replicas import wait_caught_up
 from harness.restoring import everywhere, now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
@@ -40,9 +42,12 @@ def copy_folders(nodes: Sequence[Server], twins: Sequence[Server]) -> None:
 
 
 @contextlib.contextmanager
-def copy_of(cluster: Cluster, repository: Repository) -> Iterator[Cluster]:
+def copy_of(cluster: Cluster, repository: Repository, later: bool = False) -> Iterator[Cluster]:
     copy = Cluster(len(cluster.nodes), create=False, **archiving(repository))
     copy_folders(cluster.nodes, copy.nodes)
+    if later:
+        archived(*cluster.nodes)
+        archive_for_a_while(*cluster.nodes)
     with copy:
         cluster.wait_ok()
         copy.wait_ok()
@@ -164,6 +169,93 @@ def add_group_test(with_master: bool) -> None:
 
 add_group_test(True)
 add_group_test(False)
+
+
+def boot_anew(*nodes: Server) -> None:
+    """Gives the next start another boot id, which is all that tells the clone of a machine from its original."""
+    library = shim()
+    for node in nodes:
+        node.env = {"LD_PRELOAD": library, "POWERCUT_BOOT": str(uuid.uuid4())}
+
+
+@test("a master begins a history after a reboot, so that the clone of its machine does not add to its archive")
+def rebooted() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as server:
+        must(server, "SET", "before", 1)
+        repository.backup(server)
+        archived(server)
+        first = server.info("replication")["master_replid"]
+        server.restart()
+        equal(server.info("replication")["master_replid"], first)
+        server.stop()
+        stopped = now()
+        boot_anew(server)
+        server.start()
+        equal(server.info("replication")["master_replid2"], first)
+        must(server, "SET", "after", 1)
+        archived(server)
+    equal(len(owners(repository)), 1)
+    equal(restored_keys(repository, f"--until={stopped}"), [b"before"])
+    equal(restored_keys(repository, "--until=latest"), [b"after", b"before"])
+
+
+@test("a cluster and its copy that both boot at the same time are not mixed in a restore")
+def both_rebooted() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        everywhere(cluster.nodes, [("SET", "common", "1")])
+        repository.backup(cluster.nodes[0])
+        archived(*cluster.nodes)
+        boot_anew(*cluster.nodes)
+        with copy_of(cluster, repository) as copy:
+            everywhere(copy.nodes, [("SET", "staging", "1")])
+            archive_for_a_while(*cluster.nodes, *copy.nodes)
+            for owner in owners(repository):
+                refusal = refusal_of_latest(repository, "--until=latest", f"--owner={owner['id']}")
+                true("cannot be told apart" in refusal, refusal)
+            equal(restored_keys(repository), [b"common"])
+
+
+@test("a copy that boots after its original has rebooted is an owner of its own")
+def copy_boots_later() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        repository.backup(cluster.nodes[0])
+        archived(*cluster.nodes)
+        boot_anew(*cluster.nodes)
+        with copy_of(cluster, repository, later=True) as copy:
+            everywhere(cluster.nodes, [("SET", "production", "1")])
+            everywhere(copy.nodes, [("SET", "staging", "1")])
+            archive_for_a_while(*cluster.nodes, *copy.nodes)
+    production, other = (owner["id"] for owner in owners(repository))
+    equal(restored_keys(repository, "--until=latest", f"--owner={production}"), [b"production"])
+    equal(restored_keys(repository, "--until=latest", f"--owner={other}"), [b"staging"])
+
+
+@test("old copies of all machines that start when their cluster has stopped do not take its place")
+def outdated() -> None:
+    repository = Repository()
+    copy = Cluster(3, create=False, **archiving(repository))
+    with Cluster(3, **archiving(repository)) as cluster:
+        everywhere(cluster.nodes, [("SET", "common", "1")])
+        repository.backup(cluster.nodes[0])
+        archived(*cluster.nodes)
+        copy_folders(cluster.nodes, copy.nodes)
+        cluster.wait_ok()
+        everywhere(cluster.nodes, [("SET", "production", "1")])
+        archived(*cluster.nodes)
+    with copy:
+        copy.wait_ok()
+        everywhere(copy.nodes, [("SET", "staging", "1")])
+        archived(*copy.nodes)
+        true("--owner" in refusal_of_latest(repository, "--until=latest"), "either may be the real one")
+        repository.backup(copy.nodes[0])
+        archived(*copy.nodes)
+    repository.run("prune", "--keep-last=1")
+    production, other = (owner["id"] for owner in owners(repository))
+    equal(restored_keys(repository, "--until=all", f"--owner={production}"), [b"common", b"production"])
+    equal(restored_keys(repository, "--until=latest", f"--owner={other}"), [b"common", b"staging"])
 
 
 @test("a cluster whose folders have all been moved stays one owner")

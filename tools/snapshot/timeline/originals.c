@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-#define MOVED_OR_COPIED "a master has just started from a data folder that was moved or copied"
+#define MOVED_OR_COPIED "a master that has just been moved or rebooted may be a copy"
 
 static msec_t moment_of(const struct catalog_owner *o, const struct until *u)
 {
@@ -46,7 +46,7 @@ enum err originals_read_catalog(struct stored r, struct catalog_options o, const
         TRY(catalog_read_with(r, o, out));
         round_ms = awaited_round(*out, CATALOG_NONE, u);
         if (first && round_ms != 0 && round_ms <= deadline_ms)
-            fprintf(stderr, MOVED_OR_COPIED ": waiting to see whether its original still archives\n");
+            fprintf(stderr, MOVED_OR_COPIED ": waiting to see whether an original still archives\n");
         if (!recent_wait(round_ms, deadline_ms, false))
             return OK;
         catalog_free(*out);
@@ -61,6 +61,6 @@ enum err originals_check(const struct catalog *c, size_t owner, const struct unt
 
     if (round_ms == 0)
         return OK;
-    return err_set(ERR_BUSY, MOVED_OR_COPIED ", and its original may still be running: the repository will show that by %s UTC",
+    return err_set(ERR_BUSY, MOVED_OR_COPIED ", whose original may still be running: the repository will show that by %s UTC",
                    timestamp_format(round_ms + RECENT_OVERDUE_MS, time));
 }
