@@ -279,7 +279,7 @@ static enum err claim(struct moves *m, struct call *c, struct move *v, uint64_t 
     if (!claim_in_turn(&turn)) {
         if (turn.is_offering)
             return reply_error(c, "TRYAGAIN this node is waiting for the target of its own migration");
-        return reply_error(c, "ERR the slots are no longer the source's, or this node no master that may take them now");
+        return reply_error(c, "ERR the slots are no longer the source's, or this node is not a master that may take them now");
     }
     c->session->arrival = NULL;
     move_set_state(v, MOVE_CONFIRMING, NULL);

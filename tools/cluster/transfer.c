@@ -149,7 +149,7 @@ static enum err poll_move(const struct admin *a, struct move *move, bool is_due)
     TRY(ADMIN_ASK(a, &move->source->endpoint, &migrations, "CLUSTER", "GETSLOTMIGRATIONS"));
     migration = find_migration(&migrations, move->name);
     if (migration == NULL) {
-        e = err_set(ERR_IO, "%s does not know the migration any more: was it restarted?", SLOT_MAP_ADDRESS(move->source));
+        e = err_set(ERR_IO, "%s does not know the migration any more, as after a restart", SLOT_MAP_ADDRESS(move->source));
     } else if (is_due || strcmp(move->state, slot_map_migration_text(migration, "state")) != 0) {
         slot_map_print_migration(migration);
         snprintf(move->state, sizeof move->state, "%s", slot_map_migration_text(migration, "state"));
@@ -261,7 +261,7 @@ enum err transfer_run(const struct slot_map *m, const uint16_t owners[SLOTS], bo
     }
     e = simulate || t.count == 0 ? OK : carry_out(&t);
     if (e != OK && e != ERR_REPLIED && e != ERR_CLOSED && t.begun > 0) {
-        session_complain("%s. Migrations that have started continue: see cairn-cluster status", err_text());
+        session_complain("%s. Migrations that have started may still succeed: cairn-cluster status shows their outcome", err_text());
         e = ERR_REPLIED;
     }
     free(t.moves);
