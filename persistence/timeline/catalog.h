@@ -24,7 +24,7 @@ struct catalog_history {
     size_t owner;  /* CATALOG_NONE: only its name is known */
     /* The first and the last time at which a backup or the archive saw it; 0: never. */
     msec_t started_ms, seen_ms;
-    bool wrote;                         /* it has writes that its parent lacks */
+    bool wrote;                         /* it has writes that its last seen ancestor lacks */
     lsn_t backed_up;                    /* the position of its latest backup */
     const struct catalog_run *last_run; /* NULL: none of it is archived */
     const char *group_id;               /* of the replica group that wrote it; NULL: none */

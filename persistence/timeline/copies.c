@@ -195,20 +195,26 @@ static size_t move_since(const struct catalog *c, size_t history, msec_t since_m
     return found;
 }
 
-/* The history that was seen last before this one, if a folder has been moved in between; otherwise CATALOG_NONE. */
+/* The history that was seen last before this one, if the folder was moved just where it left that one; otherwise CATALOG_NONE. */
 static size_t moved_from(const struct catalog *c, size_t history)
 {
-    size_t before = c->histories[history].parent;
+    size_t before = c->histories[history].parent, move;
+    lsn_t branch = 0;
 
     while (before != CATALOG_NONE && c->histories[before].owner == CATALOG_NONE)
         before = c->histories[before].parent;
     if (before == CATALOG_NONE || c->histories[before].owner != c->histories[history].owner ||
         generations_differ(&c->histories[before], &c->histories[history]))
         return CATALOG_NONE;
-    return first_move(c, history, before) != CATALOG_NONE ? before : CATALOG_NONE;
+    move = first_move(c, history, before);
+    (void)catalog_descends(c, history, before, &branch);
+    return move != CATALOG_NONE && c->histories[move].fork == branch ? before : CATALOG_NONE;
 }
 
-/* Whether the original, or a master that took over from it, had gone on from where the folder was copied. */
+/*
+ * Whether the original, or a master that took over from it, had gone on from where the folder was copied. A promoted
+ * region does not count here (generations.h).
+ */
 static bool lacks_writes(const struct outdated *o, size_t moved, size_t original)
 {
     const struct catalog *c = o->c;
@@ -219,7 +225,7 @@ static bool lacks_writes(const struct outdated *o, size_t moved, size_t original
         const struct catalog_history *h = &c->histories[i];
 
         if (i != original && h->owner == c->histories[moved].owner && h->wrote && h->started_ms < c->histories[moved].started_ms &&
-            catalog_descends(c, i, original, &end) && end >= branch)
+            !generations_differ(&c->histories[moved], h) && catalog_descends(c, i, original, &end) && end >= branch)
             return true;
     }
     return o->has_writes(o->context, original, branch);
@@ -238,14 +244,18 @@ static bool is_of_later_shard(const struct catalog *c, size_t history, const str
     return c->histories[catalog_root(c, history)].started_ms > moved->started_ms;
 }
 
-/* Whether every shard that has served since that time has a master whose folder was moved since. */
+/* Whether every shard that has served since that time has a master whose folder was moved since, and no other master has gone on. */
 static bool have_all_moved(const struct catalog *c, const struct catalog_history *moved, msec_t since_ms)
 {
     for (size_t i = 0; i < c->history_count; i++) {
         const struct catalog_history *h = &c->histories[i];
 
-        if (h->owner == moved->owner && h->seen_ms >= since_ms && (is_elected_master(h) || h->backed_up != 0) &&
-            !is_of_later_shard(c, i, moved) && !has_moved_folder(c, catalog_root(c, i), since_ms))
+        if (h->owner != moved->owner || h->seen_ms < since_ms || is_of_later_shard(c, i, moved) ||
+            move_since(c, i, since_ms) != CATALOG_NONE)
+            continue;
+        if (h->seen_ms > moved->started_ms + OVERLAP_MS_MIN)
+            return false;
+        if ((is_elected_master(h) || h->backed_up != 0) && !has_moved_folder(c, catalog_root(c, i), since_ms))
             return false;
     }
     return true;
@@ -260,7 +270,8 @@ static bool mark_if_outdated(const struct outdated *o, size_t history)
 
     if (!restored_is_marked_moved(moved->replid) && moved->group_id == NULL) /* a promoted replica may lag, except in a group */
         return false;
-    if (original == CATALOG_NONE || !have_all_moved(c, moved, since_ms) || !lacks_writes(o, history, original))
+    if (original == CATALOG_NONE || !was_in_office(c, history) || !have_all_moved(c, moved, since_ms) ||
+        !lacks_writes(o, history, original))
         return false;
     for (size_t i = 0; i < c->history_count; i++)
         if (c->histories[i].owner == moved->owner)

@@ -76,6 +76,15 @@ static bool look_at_fork(void *context, const struct frame *f)
     return f->head.time_ms < h->first_frame_ms + MARKS_APART_MS_MAX;
 }
 
+/* A start or a promotion may begin an empty history first (persistence/restored.h), which has no frame to show its generation. */
+static void pass_generation_on(struct catalog *c, const struct catalog_history *h)
+{
+    struct catalog_history *parent = &c->histories[h->parent];
+
+    if (parent->parent != CATALOG_NONE && parent->fork == h->fork && parent->generation.number == 0 && parent->seen_ms == 0)
+        parent->generation = h->generation;
+}
+
 static enum err forks_read(struct catalog *c, const struct catalog_run *r)
 {
     struct fork_search s = {.run = r, .history = &c->histories[r->history], .end = UINT64_MAX};
@@ -89,6 +98,7 @@ static enum err forks_read(struct catalog *c, const struct catalog_run *r)
             return ERR_IO;
         if (restored_sure_until(s.history->replid) > s.history->inherited_ms)
             s.history->inherited_ms = restored_sure_until(s.history->replid);
+        pass_generation_on(c, s.history);
         s.end = fork;
     }
     return OK;

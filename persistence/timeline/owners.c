@@ -27,7 +27,7 @@ enum { SWITCH_MS_MAX = 2000 }; /* for which both are masters in a planned switch
 
 struct grouping {
     struct catalog *c;
-    size_t *group; /* by history: another one of its group, or itself */
+    size_t *group;  /* by history: another one of its group, or itself */
     size_t *beside; /* by history: the one that it ran side by side with; CATALOG_NONE */
     bool *overlaps; /* by history: it has joined one that was seen after its start */
     enum err failure;
@@ -135,6 +135,17 @@ static void start_before_successor(struct catalog *c, size_t history)
     }
 }
 
+/* Whether a history has writes of masters that ended before a backup or the archive saw them. */
+static bool has_unseen_writes(struct grouping *g, size_t history)
+{
+    const struct catalog_history *all = g->c->histories;
+    size_t first = history;
+
+    while (all[first].parent != CATALOG_NONE && all[all[first].parent].seen_ms == 0)
+        first = all[first].parent;
+    return all[first].fork < all[history].fork && first_write(g, history, all[first].fork, 0) != 0;
+}
+
 /* The archiver notices a promotion up to a second late, so the first write may be earlier than the notes say. */
 static void starts_refine(struct grouping *g)
 {
@@ -142,7 +153,7 @@ static void starts_refine(struct grouping *g)
         struct catalog_history *h = &g->c->histories[i];
         msec_t written_ms = h->parent != CATALOG_NONE ? first_write(g, i, h->fork, 0) : 0;
 
-        h->wrote = h->parent == CATALOG_NONE || written_ms != 0 || h->backed_up > h->fork;
+        h->wrote = h->parent == CATALOG_NONE || written_ms != 0 || h->backed_up > h->fork || has_unseen_writes(g, i);
         if (written_ms != 0 && written_ms < h->started_ms)
             h->started_ms = written_ms;
     }

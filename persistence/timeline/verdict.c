@@ -119,6 +119,12 @@ static void takeover_check(struct judge *j, const struct catalog_backup *b, size
         lack_add(j->lacks, LACK_ALL_SLOTS, LACK_TAKEOVER, "the archive of the master of that time ends earlier, and " TAKEOVER_DOUBT);
 }
 
+/* The masters before it may have written too, if neither they nor this one have archived their log. */
+static bool may_have_writes(const struct catalog *c, const struct catalog_history *h)
+{
+    return h->wrote || (c->histories[h->parent].seen_ms == 0 && h->last_run != NULL && h->last_run->run.begun > 0);
+}
+
 /*
  * Adds a lack if a later master has gone on without the backup's data, as a group does that has lost it on all nodes. Until that master
  * takes a write, the end of the archive is still that of the lost data, which an operator may be about to restore.
@@ -135,7 +141,8 @@ static void new_start_check(struct judge *j, const struct question *q, size_t hi
 
         if (h->owner != j->owner || h->started_ms <= c->histories[history].started_ms || h->started_ms > time_ms)
             continue;
-        if (!generations_superseded(h, time_ms) && !catalog_continues(c, i, q->backup, 0) && (time_ms != INT64_MAX || h->wrote))
+        if (!generations_superseded(h, time_ms) && !catalog_continues(c, i, q->backup, 0) &&
+            (time_ms != INT64_MAX || may_have_writes(c, h)))
             lack_add(j->lacks, LACK_ALL_SLOTS, LACK_GAP,
                      "a later master has gone on without the data of backup %s, so it needs a new backup", q->backup->name);
     }

@@ -357,8 +357,8 @@ static void mark_moved(struct life *l, struct history *h, lsn_t tail)
     history_fork(h, replid, tail);
 }
 
-/* unsure: the new master cannot vouch for the last writes of the old one. */
-static void term_begin(struct life *l, struct region *r, unsigned shard, bool unsure)
+/* mark: a function of restored.h, or NULL. */
+static void term_begin(struct life *l, struct region *r, unsigned shard, void (*mark)(char *replid))
 {
     struct shard *s = &r->shards[shard];
     struct term *t = &l->terms[l->term_count++];
@@ -366,8 +366,8 @@ static void term_begin(struct life *l, struct region *r, unsigned shard, bool un
 
     check(l->term_count < TERMS_MAX);
     rng_hex(&l->rng, replid, HISTORY_ID_BYTES);
-    if (unsure)
-        restored_mark_unsure(replid);
+    if (mark != NULL)
+        mark(replid);
     *t =
         (struct term){.history = {.generation = 1, .boot = "none"}, .notes = {.started_ms = l->now_ms, .interval_s = 1}, .parent = s->term};
     if (s->term != NULL) {
@@ -473,11 +473,25 @@ static void fail_over(struct life *l, struct region *r)
     master = r->shards[shard];
     r->shards[shard] = replica;
     l->folders_move = kind == CRASH;
-    term_begin(l, r, shard, kind != CRASH);
+    term_begin(l, r, shard, kind != CRASH ? restored_mark_unsure : NULL);
     l->folders_move = false;
     remember(l);
     if (r == &l->active && below(l, 3) == 0)
         back_up_replaced(l, shard, l->o.group ? &replica : &master); /* a group backs up only committed writes */
+}
+
+/* A master returns from a reboot before it has been replaced. */
+static void reboot(struct life *l, struct region *r)
+{
+    const unsigned shard = r->owner[below(l, LIFE_RANGES)];
+    struct shard *s = &r->shards[shard];
+
+    tell(l, r, "reboot in shard", shard);
+    s->down = true;
+    pass(l, 1);
+    s->master ^= 1;
+    term_begin(l, r, shard, restored_mark_moved);
+    remember(l);
 }
 
 /* All nodes of a shard return empty, and an operator accepts that. A group then needs a backup, which is a fault of its archive. */
@@ -490,7 +504,7 @@ static void lose_data(struct life *l, struct region *r)
     s->down = true;
     pass(l, 2);
     *s = (struct shard){.master = s->master ^ 1};
-    term_begin(l, r, shard, true);
+    term_begin(l, r, shard, restored_mark_unsure);
     remember(l);
 }
 
@@ -509,7 +523,7 @@ static void disturb_archive(struct life *l, struct region *r)
 
 static void local_events(struct life *l, struct region *r, unsigned count)
 {
-    static void (*const events[])(struct life *, struct region *) = {move, move, fail_over, fail_over, disturb_archive, back_up};
+    static void (*const events[])(struct life *, struct region *) = {move, move, fail_over, fail_over, reboot, disturb_archive, back_up};
 
     for (; count > 0; count--) {
         events[below(l, sizeof events / sizeof *events)](l, r);
@@ -526,7 +540,7 @@ static void take_over_and_remove(struct life *l)
     tell(l, r, "test takeover in shard", shard);
     archive_all(l, r);
     l->other = *r;
-    term_begin(l, &l->other, shard, true);
+    term_begin(l, &l->other, shard, restored_mark_unsure);
     l->now_ms++;
     append(l, &r->shards[shard], cause_mark(CAUSE_CLIENT), range, &(struct change){31, 1}); /* only a write shows that it has gone on */
     remember(l);
@@ -548,7 +562,7 @@ static void activate(struct life *l, struct region *r, const char *event)
     r->generation = (struct archive_generation){.number = r->generation.number + 1, .since_ms = l->now_ms};
     tell(l, r, event, site);
     for (unsigned i = 0; i < l->shard_count; i++)
-        term_begin(l, r, i, false); /* the change of the generation must be enough */
+        term_begin(l, r, i, NULL); /* the change of the generation must be enough */
     remember(l);
 }
 
@@ -653,7 +667,7 @@ struct life *life_new(uint64_t seed, struct life_options options)
     for (unsigned range = 0; range < LIFE_RANGES && !options.group; range++)
         l->active.owner[range] = range % FIRST_SHARDS;
     for (unsigned i = 0; i < l->shard_count; i++)
-        term_begin(l, &l->active, i, false);
+        term_begin(l, &l->active, i, NULL);
     back_up(l, &l->active);
     pass(l, 1);
     return l;

@@ -213,23 +213,27 @@ static void check_end_of_archive(struct trial *t)
 }
 
 /* Each life is judged by the repository that it has half way, and by the one at its end. The end of its archive is judged throughout. */
+static void check_life(struct trial *t)
+{
+    t->life = life_new(t->seed, t->options);
+    for (int event = 1; event <= EVENTS; event++) {
+        life_go_on(t->life);
+        check_end_of_archive(t);
+        if (event == EVENTS / 2)
+            check_repository(t, false);
+    }
+    life_recover(t->life);
+    check_repository(t, true);
+    life_free(t->life);
+}
+
 static void check_lives(struct life_options options, uint64_t lives)
 {
     const char *wanted = getenv("CAIRN_LIVES");
     struct trial t = {.seed = suite_seed(1), .options = options};
 
-    for (lives = wanted != NULL ? strtoull(wanted, NULL, 10) : lives / LIVES_DIVISOR; lives > 0; lives--, t.seed++) {
-        t.life = life_new(t.seed, options);
-        for (int event = 1; event <= EVENTS; event++) {
-            life_go_on(t.life);
-            check_end_of_archive(&t);
-            if (event == EVENTS / 2)
-                check_repository(&t, false);
-        }
-        life_recover(t.life);
-        check_repository(&t, true);
-        life_free(t.life);
-    }
+    for (lives = wanted != NULL ? strtoull(wanted, NULL, 10) : lives / LIVES_DIVISOR; lives > 0; lives--, t.seed++)
+        check_life(&t);
     printf("%" PRIu64 " complete moments, %" PRIu64 " incomplete ones\n", t.complete, t.lacking);
     ck_assert(t.complete > 0 && t.lacking > 0);
 }
@@ -288,6 +292,16 @@ START_TEST(verdict__is_exact_for_a_group_of_version_0_8)
 }
 END_TEST
 
+/* Rare lives, in which reboots meet promotions, or a master that lost the data is never seen. */
+START_TEST(verdict__holds_for_rare_lives_of_a_group)
+{
+    static const uint64_t seeds[] = {116, 125, 687, 743, 1323};
+
+    for (size_t i = 0; i < 2 * sizeof seeds / sizeof *seeds; i++)
+        check_life(&(struct trial){.seed = seeds[i / 2], .options = {.group = true, .archive_faults = i % 2 == 1}});
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -302,5 +316,6 @@ int main(void)
     tcase_add_test(tests, verdict__is_never_wrong_for_a_group_whose_archive_fails);
     tcase_add_test(tests, verdict__is_exact_for_a_group_with_a_repository_for_each_region);
     tcase_add_test(tests, verdict__is_exact_for_a_group_of_version_0_8);
+    tcase_add_test(tests, verdict__holds_for_rare_lives_of_a_group);
     return suite_run("verdict", tests);
 }
