@@ -436,8 +436,8 @@ static void slot_settle(struct claims *c, unsigned slot)
         return;
     if (c->catalog->histories[best->history].is_ambiguous)
         lack_add(c->lacks, slot, LACK_GAP,
-                 "this cluster and a copy of it started at the same time, and their logs cannot be told apart: restore a backup without "
-                 "--until, and give each cluster a new repository");
+                 "the logs of this cluster and of a copy of its machines cannot be told apart: restore a backup without --until, and "
+                 "give each cluster a new repository");
     else if (has_ended_too_soon(c, slot))
         ended_claim_explain(c, slot);
     else if (best->run != NULL && is_removed(c, best->run))

@@ -147,6 +147,18 @@ static void mark_ambiguous(struct catalog *c, size_t copy)
             (catalog_descends(c, i, c->histories[copy].original, &(lsn_t){0}) && first_move(c, i, copy) != CATALOG_NONE);
 }
 
+/* Both sides may have rebooted their masters in any order, and prune may have deleted the time before. A backup is of one side. */
+static void check_sides(struct catalog *c, const struct catalog_backup *b)
+{
+    size_t copies = 0;
+
+    for (size_t node = 0; b->damage == NULL && node < b->manifest.count; node++)
+        copies += is_copy(&c->histories[b->histories[node]]);
+    for (size_t node = 0; copies > 0 && copies < b->manifest.count && node < b->manifest.count; node++)
+        if (is_copy(&c->histories[b->histories[node]]))
+            mark_ambiguous(c, b->histories[node]);
+}
+
 static void find_ambiguous(struct catalog *c, const size_t *order, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -171,6 +183,8 @@ void copies_find(struct catalog *c, const size_t *order, size_t count)
         }
     find_ambiguous(c, order, count);
     spread(c, order, count);
+    for (size_t i = 0; i < c->backup_count; i++)
+        check_sides(c, &c->backups[i]);
 }
 
 /* ---- Copies that start when the original has stopped ---- */
@@ -212,8 +226,8 @@ static size_t moved_from(const struct catalog *c, size_t history)
 }
 
 /*
- * Whether the original, or a master that took over from it, had gone on from where the folder was copied. A promoted
- * region does not count here (generations.h).
+ * Whether the original, or a master that took over from it, had gone on from where the folder was copied. A promoted region does not
+ * count here (generations.h).
  */
 static bool lacks_writes(const struct outdated *o, size_t moved, size_t original)
 {

@@ -11,7 +11,7 @@
 
 /*
  * Sets `original` of all histories. If the original's masters have the mark too, as after a reboot, the side that began later is the copy.
- * If the two sides began at the same time, nothing shows which shards belong together, and this sets `is_ambiguous`.
+ * If the two sides began at the same time, or a backup contradicts the result, this sets `is_ambiguous`.
  * order: those that a backup or the archive has seen, by their start.
  */
 void copies_find(struct catalog *c, const size_t *order, size_t count);

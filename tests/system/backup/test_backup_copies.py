@@ -233,6 +233,31 @@ def copy_boots_later() -> None:
     equal(restored_keys(repository, "--until=latest", f"--owner={other}"), [b"staging"])
 
 
+@test("the shards of a cluster and its copy are not mixed after both have rebooted masters and prune has deleted the time before")
+def reboots_in_any_order() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository) | {"cluster_node_timeout": 60000}) as cluster:
+        repository.backup(cluster.nodes[0])
+        archived(*cluster.nodes)
+        with copy_of(cluster, repository) as copy:
+            everywhere(cluster.nodes, [("SET", f"production{i}", "1") for i in range(20)])
+            everywhere(copy.nodes, [("SET", f"staging{i}", "1") for i in range(20)])
+            for nodes in ([cluster.nodes[0], *copy.nodes[1:]], [copy.nodes[0], *cluster.nodes[1:]]):
+                boot_anew(*nodes)
+                for node in nodes:
+                    node.restart()
+                cluster.wait_ok()
+                copy.wait_ok()
+                archived(*nodes)
+                archive_for_a_while(*cluster.nodes, *copy.nodes)
+            repository.backup(cluster.nodes[0])
+            repository.backup(copy.nodes[0])
+            archived(*cluster.nodes, *copy.nodes)
+    repository.run("prune", "--keep-last=1")
+    refusals = [refusal_of_latest(repository, "--until=all", f"--owner={owner['id']}") for owner in owners(repository)]
+    true(len(refusals) == 2 and all("cannot be told apart" in refusal for refusal in refusals), str(refusals))
+
+
 @test("old copies of all machines that start when their cluster has stopped do not take its place")
 def outdated() -> None:
     repository = Repository()
