@@ -200,7 +200,9 @@ def _() -> None:
         node.stop()
         equal(restored_who(repository, "--until=latest"), b"second")
         archived(node.start())
-    equal(restored_who(repository, "--until=latest"), b"rolled back")
+    true("--owner" in refusal_of_latest(repository, "--until=latest"), "either may be the wanted one")
+    equal([restored_who(repository, "--until=latest", f"--owner={owner['id']}") for owner in owners(repository).values()],
+          [b"second", b"rolled back"])
 
 
 @test("prune deletes nothing if a part of the repository cannot be read, or if a backup that stays lacks a file")
