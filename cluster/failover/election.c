@@ -420,7 +420,7 @@ void election_conclude(struct cluster *c, bool by_force)
         return;
     }
     if (by_force || !e->sent) {
-        epoch_bump(c);
+        epoch_bump_above(c, c->myself->master->config_epoch); /* a former master may have the same one, from a collision */
     } else {
         action_log(c, LOG_NOTICE, "Failover election won: I'm the new master. configEpoch set to %llu after %u votes",
                    (unsigned long long)e->epoch, e->votes);

@@ -199,6 +199,20 @@ START_TEST(vote__needs_slots_of_ones_own)
 }
 END_TEST
 
+START_TEST(takeover__takes_a_new_epoch_even_if_it_shares_the_greatest_with_its_master)
+{
+    struct shard s;
+
+    scene_open_shard(&s);
+    s.a->config_epoch = s.a->current_epoch = 7;
+    lab_say(&s.l, s.a, CODEC_PING);
+    s.l.core->myself->config_epoch = 7;
+    scene_take_over(&s);
+    ck_assert_uint_gt(s.l.core->myself->config_epoch, 7);
+    lab_close(&s.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -214,5 +228,6 @@ int main(void)
     tcase_add_test(tests, vote__is_refused_for_a_claim_older_than_what_is_known);
     tcase_add_test(tests, vote__to_replace_one_master_is_given_once_in_two_timeouts);
     tcase_add_test(tests, vote__needs_slots_of_ones_own);
+    tcase_add_test(tests, takeover__takes_a_new_epoch_even_if_it_shares_the_greatest_with_its_master);
     return suite_run("epochs", tests);
 }
