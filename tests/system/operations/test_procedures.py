@@ -125,6 +125,8 @@ def _() -> None:
         site.follow(*PROCEDURES["remove shard by hand"], each=[7, 8])
         check_keys(site)
         site.run("cairn-cluster verify 10.0.0.1:6379", "...")           # the replicas have caught up
+        # The failure leaves two masters in zone A. If that lasted, the cluster would promote the replica of the last procedure itself.
+        site.run("redis-cli --cluster call 10.0.0.1:6379 CONFIG SET cluster-spread-masters no", "...")
         set_node_timeout(site, 5000)
         site.machines[3].fail()
         wait_for_failover(site, 6)
