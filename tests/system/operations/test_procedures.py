@@ -125,8 +125,10 @@ def _() -> None:
         site.follow(*PROCEDURES["remove shard by hand"], each=[7, 8])
         check_keys(site)
         site.run("cairn-cluster verify 10.0.0.1:6379", "...")           # the replicas have caught up
-        # The failure leaves two masters in zone A. If that lasted, the cluster would promote the replica of the last procedure itself.
-        site.run("redis-cli --cluster call 10.0.0.1:6379 CONFIG SET cluster-spread-masters no", "...")
+        # The failure leaves two masters in zone A. If the new node is slow to join, the cluster would spread them by failing over the
+        # other shards, whose roles the last procedure relies on.
+        for number in (1, 2):
+            site.run(f"redis-cli -h 10.0.0.{number} CONFIG SET cluster-spread-masters no", "OK")
         set_node_timeout(site, 5000)
         site.machines[3].fail()
         wait_for_failover(site, 6)
