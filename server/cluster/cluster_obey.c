@@ -356,8 +356,11 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     }
 }
 
-/* Before any action: once a message has left or a slot is being dropped, keys of the old owner may disappear. */
-static void record_step(struct cluster_service *s, const struct cluster_actions *todo)
+/*
+ * What must be known before any action. Once a message has left or a slot is being dropped, keys of the old owner may disappear. And once
+ * a master that is behind has answered a PING or changed its replication ID, nothing else keeps a full sync from erasing a replica's data.
+ */
+static void prepare_step(struct cluster_service *s, const struct cluster_actions *todo)
 {
     struct cluster_map *map;
     size_t i = 0;
@@ -368,6 +371,8 @@ static void record_step(struct cluster_service *s, const struct cluster_actions 
         return;
     map = xmalloc(sizeof *map);
     cluster_map(s->core, map);
+    if (s->repl != NULL && identity_is_behind(s->core))
+        update_replication(s, map);
     record_slots(s, map);
     cluster_map_free(map);
     free(map);
@@ -375,7 +380,7 @@ static void record_step(struct cluster_service *s, const struct cluster_actions 
 
 void cluster_obey(struct cluster_service *s, const struct cluster_actions *todo)
 {
-    record_step(s, todo);
+    prepare_step(s, todo);
     for (size_t i = 0; i < todo->count; i++)
         obey(s, &todo->list[i]);
 }

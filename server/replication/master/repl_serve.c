@@ -284,10 +284,22 @@ static enum err full_copy(struct repl *r, struct call *c, struct replica *p)
     return OK; /* the answer comes when the snapshot is there */
 }
 
-/* The only master of a cluster serves before any replica has answered on the bus, which is how it learns of a rollback. */
-static bool may_lack_writes_of(struct repl *r, struct slice replid, const struct history *own)
+static bool is_in_doubt(struct repl *r)
 {
-    return slice_equal(replid, slice_str(own->replid)) && repl_is_unconfirmed(r);
+    return repl_identity(r) != IDENTITY_STATUS_OK && !node_is_replica(r->node);
+}
+
+/*
+ * The only master of a cluster serves before any replica has answered on the bus, which is how it learns of a rollback. That can happen
+ * during this request, so the identity is read last. The replica may know an earlier ID, because a reboot can begin a new history.
+ */
+static bool may_lack_writes_of(struct repl *r, struct slice id, const struct history *own)
+{
+    char replid[HISTORY_ID_BYTES + 1] = "";
+
+    if (id.size == HISTORY_ID_BYTES)
+        memcpy(replid, id.data, HISTORY_ID_BYTES);
+    return (history_holds(own, replid, 0, 0) && repl_is_unconfirmed(r)) || is_in_doubt(r);
 }
 
 #define CHECKING "LOADING This master is checking with the other nodes that its data is current"
@@ -304,7 +316,7 @@ enum err repl_serve_psync(struct repl *r, struct call *c)
         return reply_error(c, "NOMASTERLINK Can't SYNC while not connected with my master");
     if (repl_data_lost(r))
         return reply_error(c, REPL_DATA_LOST);
-    if (repl_identity(r) != IDENTITY_STATUS_OK && !node_is_replica(r->node)) /* the replica may have writes that this directory lacks */
+    if (is_in_doubt(r)) /* the replica may have writes that this directory lacks */
         return reply_error(c, CHECKING);
     if (atomic_load(&r->role.failover_state) == FAILOVER_RUNS)
         return reply_error(c, "NOMASTERLINK Can't SYNC while failing over");

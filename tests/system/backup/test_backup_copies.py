@@ -2,7 +2,6 @@
 import contextlib
 import shutil
 import time
-import uuid
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -12,7 +11,7 @@ from harness.cluster import Cluster
 from harness.group import Group
 from harness.in_sync import wait_field
 from harness.one_shard import make_shard
-from harness.powercut import shim
+from harness.powercut import boot_anew
 from harness.replicas import wait_caught_up
 from harness.restoring import everywhere, now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
@@ -169,13 +168,6 @@ def add_group_test(with_master: bool) -> None:
 
 add_group_test(True)
 add_group_test(False)
-
-
-def boot_anew(*nodes: Server) -> None:
-    """Gives the next start another boot id, which is all that tells the clone of a machine from its original."""
-    library = shim()
-    for node in nodes:
-        node.env = {"LD_PRELOAD": library, "POWERCUT_BOOT": str(uuid.uuid4())}
 
 
 @test("a master begins a history after a reboot, so that the clone of its machine does not add to its archive")

@@ -5,6 +5,7 @@ import shutil
 import signal
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ from harness.cluster import Cluster, cli, wait_for_replicas
 from harness.cluster_tool import tool
 from harness.group import Group
 from harness.in_sync import PATIENT_MS, Appender, ask, field, wait_field, wait_in_sync
+from harness.powercut import boot_anew
 from harness.replicas import wait_caught_up
 from harness.resp import ConnectionLost
 from harness.runner import equal, skip, test, true
@@ -441,6 +443,50 @@ def rollback_served_alone() -> None:
             wait_field(master, "master_link_status", "up")
             saved, = Path(master.folder).glob("lost-writes-*.resp")
             true(b"longer" in saved.read_bytes(), "the master has saved its own write")
+
+
+def refuses_full_sync_on_slow_disk(reboots: bool) -> None:
+    with shard(2, False) as (master, replica), ThreadPoolExecutor(1) as pool:
+        wait_for_replicas([serving_master([master]), replica])
+        must(master, "CLUSTER", "SAVECONFIG")
+        snapshot = snapshot_of(master)
+        must(master, "SET", "key", "acknowledged")
+        wait_caught_up(replica, master)
+        replid, end = field(master, "master_replid"), int(field(master, "master_repl_offset"))
+        wait_until(lambda: saved_position(replica, master) >= end, 60, "the replica has saved the master's position")
+        replica.kill()
+        roll_back(master, snapshot)
+        must(serving_master([master.start()]), "SET", "longer", "x" * 1000)
+        master.kill()
+        if reboots:
+            boot_anew(master)
+        disk = SickDisk(master, steady=True)
+        serving_master([master.start()])
+        equal(field(master, "master_replid2" if reboots else "master_replid"), replid)
+
+        def has_found_out() -> bool:
+            """The real replica asks too rarely to hit the moments in which the master waits for its disk."""
+            answer = ask(master, "PSYNC", replid, 10**6)
+            true("is checking" in answer or "has lost data" in answer, f"the master refuses a full sync: {answer}")
+            return "has lost data" in answer
+
+        disk.set(sync=100)
+        replica.options["cluster_replica_no_failover"] = "yes"
+        start = pool.submit(replica.start)
+        wait_until(has_found_out, 60, "the master knows of its rollback")
+        must(start.result(), "CONFIG", "SET", "cluster-replica-no-failover", "no")
+        disk.heal()
+        equal(ask(serving_master([replica]), "GET", "key"), "acknowledged")
+
+
+@test("a rolled-back master on a slow disk gives no full sync while it learns of the rollback")
+def rollback_on_slow_disk() -> None:
+    refuses_full_sync_on_slow_disk(reboots=False)
+
+
+@test("a rolled-back master that has a new replication ID after a power cut gives no full sync before its replica has answered")
+def rollback_and_power_cut() -> None:
+    refuses_full_sync_on_slow_disk(reboots=True)
 
 
 @test("a rolled-back synchronous master that has served as its own only witness stops when its replica returns, also after a restart")

@@ -21,6 +21,13 @@ def shim() -> str:
     return out
 
 
+def boot_anew(*nodes: Server) -> None:
+    """Gives the next start another boot id, which is all that tells the clone of a machine from its original."""
+    library = shim()
+    for node in nodes:
+        node.env = {"LD_PRELOAD": library, "POWERCUT_BOOT": str(uuid.uuid4())}
+
+
 class PoweredServer(Server):
     """A server on a disk that forgets; cut() pulls the plug."""
 
