@@ -152,7 +152,8 @@ static void learn_health(struct cluster *c, struct node *sender, struct node *n,
         else
             failure_report_remove(c, n, sender);
     }
-    if (!bad && n->ping_sent == 0 && failure_report_count(c, n) == 0 && pong <= c->now + GOSSIP_FUTURE_MS &&
+    /* A later time puts off the next PING, and only the answer to a PING clears FAIL. */
+    if (!bad && !node_is(n, NODE_FAIL) && n->ping_sent == 0 && failure_report_count(c, n) == 0 && pong <= c->now + GOSSIP_FUTURE_MS &&
         pong > n->pong_received)
         n->pong_received = pong;
 }

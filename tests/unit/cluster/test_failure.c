@@ -252,6 +252,25 @@ START_TEST(fail__of_a_master_with_slots_clears_only_after_two_timeouts)
 }
 END_TEST
 
+START_TEST(fail__is_not_prolonged_by_gossip_that_puts_off_the_next_ping)
+{
+    struct scene s;
+    msec_t last_pong;
+
+    scene_open(&s);
+    last_pong = sick(&s)->pong_received;
+    s.l.now += LAB_TIMEOUT_MS;
+    lab_say_gossip(&s.l, s.a, s.sick, NODE_MASTER);
+    ck_assert_int_gt(sick(&s)->pong_received, last_pong);
+    last_pong = sick(&s)->pong_received;
+    lab_say_fail(&s.l, s.a, s.sick);
+    s.l.now += LAB_TIMEOUT_MS;
+    lab_say_gossip(&s.l, s.a, s.sick, NODE_MASTER);
+    ck_assert_int_eq(sick(&s)->pong_received, last_pong);
+    lab_close(&s.l);
+}
+END_TEST
+
 START_TEST(fail__of_a_replica_clears_at_the_first_pong)
 {
     struct scene s;
@@ -449,6 +468,7 @@ int main(void)
     tcase_add_test(tests, reports__of_replicas_do_not_count);
     tcase_add_test(tests, fail_message__is_believed_but_not_about_myself);
     tcase_add_test(tests, fail__of_a_master_with_slots_clears_only_after_two_timeouts);
+    tcase_add_test(tests, fail__is_not_prolonged_by_gossip_that_puts_off_the_next_ping);
     tcase_add_test(tests, fail__of_a_replica_clears_at_the_first_pong);
     tcase_add_test(tests, link__that_stays_silent_is_made_anew_before_the_node_counts_as_failing);
     tcase_add_test(tests, link__that_cannot_be_made_counts_as_an_unanswered_ping);
