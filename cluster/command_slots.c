@@ -208,6 +208,7 @@ static void set_node(struct cluster *c, slot_t slot, struct slice id)
 {
     struct node *n = command_known_node(c, id), *me = c->myself;
     bool was_mine = c->owner[slot] == me, has_keys = cluster_slot_keys(c, slot) > 0, bumped;
+    const uint64_t owner_epoch = c->owner[slot] != NULL && !was_mine ? c->owner[slot]->config_epoch : 0;
 
     if (n == NULL)
         return;
@@ -226,7 +227,7 @@ static void set_node(struct cluster *c, slot_t slot, struct slice id)
     slots_assign(c, slot, n);
     if (n == me && c->importing[slot] != NULL) {
         /* The end of an import: the claim needs an epoch that beats the source's. */
-        bumped = epoch_bump(c);
+        bumped = epoch_bump_above(c, owner_epoch);
         slots_set_imported(c, slot, c->importing[slot]);
         slots_set_importing(c, slot, NULL);
         c->pong_all |= bumped || !c->config.lazy_setslot;

@@ -76,11 +76,15 @@ bool epoch_bump(struct cluster *c)
     return true;
 }
 
-void epoch_bump_above(struct cluster *c, uint64_t above)
+bool epoch_bump_above(struct cluster *c, uint64_t above)
 {
     epoch_see(c, above);
-    if (!epoch_bump(c) && c->myself->config_epoch <= above)
-        take_new(c);
+    if (epoch_bump(c))
+        return true;
+    if (c->myself->config_epoch > above)
+        return false;
+    take_new(c);
+    return true;
 }
 
 /* The epoch that a claim would take. */

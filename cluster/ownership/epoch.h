@@ -31,7 +31,7 @@ void epoch_resolve_collision(struct cluster *c, const struct node *other);
 bool epoch_bump(struct cluster *c);
 
 /* As epoch_bump, and greater than `above` in any case. */
-void epoch_bump_above(struct cluster *c, uint64_t above);
+bool epoch_bump_above(struct cluster *c, uint64_t above);
 
 /*
  * An epoch for a claim without a vote, so that it beats nobody who is elected later: one that nobody has, while a majority of the masters

@@ -213,6 +213,24 @@ START_TEST(takeover__takes_a_new_epoch_even_if_it_shares_the_greatest_with_its_m
 }
 END_TEST
 
+START_TEST(import__ends_with_a_new_epoch_even_if_the_target_shares_the_greatest_with_the_source)
+{
+    struct lab l;
+    struct peer *source;
+    char words[80];
+
+    lab_open(&l);
+    source = lab_peer(&l, 0, 'a', 7, 100, 199);
+    l.core->myself->config_epoch = 7;
+    snprintf(words, sizeof words, "100 IMPORTING %s", source->id);
+    ck_assert_str_eq(lab_reply(&l, CLUSTER_CMD_SETSLOT, words), "OK");
+    snprintf(words, sizeof words, "100 NODE %s", cluster_my_id(l.core));
+    ck_assert_str_eq(lab_reply(&l, CLUSTER_CMD_SETSLOT, words), "OK");
+    ck_assert_uint_gt(l.core->myself->config_epoch, 7);
+    lab_close(&l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -229,5 +247,6 @@ int main(void)
     tcase_add_test(tests, vote__to_replace_one_master_is_given_once_in_two_timeouts);
     tcase_add_test(tests, vote__needs_slots_of_ones_own);
     tcase_add_test(tests, takeover__takes_a_new_epoch_even_if_it_shares_the_greatest_with_its_master);
+    tcase_add_test(tests, import__ends_with_a_new_epoch_even_if_the_target_shares_the_greatest_with_the_source);
     return suite_run("epochs", tests);
 }
