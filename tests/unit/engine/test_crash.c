@@ -152,12 +152,12 @@ static bool equals(struct crash_node *n, const struct state *s)
                 same = e == ERR_NOT_FOUND;
             }
             keys += s->big[db][i] > 0 || s->value[db][i][0] != '\0';
-            txn_end(n->txn);
-            if (!same) {
+            if (!same)
                 fprintf(stderr, "db%u key %d: err %d form %d count %lu, want value '%s' big %d\n", db, i, (int)e,
                         e == OK ? o->form : -1, e == OK ? (unsigned long)obj_count(o) : 0, s->value[db][i], s->big[db][i]);
+            txn_end(n->txn); /* it may evict the object */
+            if (!same)
                 return false;
-            }
         }
         if (set_keys(n->set, db) != keys) {
             fprintf(stderr, "db%u: %lu keys counted, want %lu\n", db, (unsigned long)set_keys(n->set, db), (unsigned long)keys);
