@@ -94,6 +94,7 @@ def _():
             c.must("SADD", "set", "a", "b")
             c.must("ZADD", "zset", "1", "a", "2", "b")
             write_until_refused(c)
+            c.must("CONFIG", "SET", "disk-free-min", "480mb")   # so that deleting old log segments cannot end the refusal
             for words in FREEING[:-1]:
                 true(c.command(*words)[0] != "-", f"{words[0]} was refused")
             wait_until(lambda: c.command("SET", "k", "v")[0] == "-", 30, "SET is still refused")
