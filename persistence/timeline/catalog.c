@@ -56,6 +56,16 @@ bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, 
     return history != CATALOG_NONE;
 }
 
+lsn_t catalog_branch(const struct catalog *c, size_t a, size_t b)
+{
+    lsn_t of_a = UINT64_MAX, of_b = 0;
+
+    for (; a != CATALOG_NONE && !catalog_descends(c, b, a, &of_b); a = c->histories[a].parent)
+        if (c->histories[a].fork < of_a)
+            of_a = c->histories[a].fork;
+    return of_a < of_b ? of_a : of_b;
+}
+
 bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node)
 {
     lsn_t end;

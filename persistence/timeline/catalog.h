@@ -141,6 +141,9 @@ size_t catalog_root_since_reset(const struct catalog *c, size_t history);
 /* Whether `ancestor` is the history itself or one before it. *end: how far its log is that of `history`; UINT64_MAX for the same one. */
 bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end);
 
+/* The last position that two related histories have in common. */
+lsn_t catalog_branch(const struct catalog *c, size_t a, size_t b);
+
 /* Whether the log of `history` continues that of this node of a backup. */
 bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node);
 

@@ -3,6 +3,7 @@
  */
 #include "persistence/timeline/copies.h"
 
+#include "base/alloc.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
@@ -301,6 +302,97 @@ bool copies_find_outdated(struct catalog *c, bool (*has_writes)(void *context, s
         if (c->histories[i].owner != CATALOG_NONE && !is_copy(&c->histories[i]) && mark_if_outdated(&o, i))
             return true;
     return false;
+}
+
+/* ---- Without an archive ---- */
+
+/* A shard as a backup has it. */
+struct sighting {
+    const struct catalog_backup *backup; /* NULL: no backup has had the shard yet */
+    size_t node;
+};
+
+static size_t history_of(const struct sighting *s)
+{
+    return s->backup->histories[s->node];
+}
+
+static bool shows_whole_cluster(const struct catalog *c, const struct catalog_backup *b)
+{
+    return b->damage == NULL && !b->partial && !b->settings.is_uncommitted && !c->histories[b->histories[0]].discarded &&
+           (b->manifest.cluster || c->histories[b->histories[0]].group_id != NULL);
+}
+
+static bool has_copy(const struct catalog *c, const struct catalog_backup *b)
+{
+    for (size_t node = 0; node < b->manifest.count; node++)
+        if (is_copy(&c->histories[b->histories[node]]))
+            return true;
+    return false;
+}
+
+/* An archive is better evidence, and generations.h decides between regions. */
+static bool can_compare(const struct catalog_history *a, const struct catalog_history *b)
+{
+    return a->last_run == NULL && b->last_run == NULL && a->generation.number == b->generation.number;
+}
+
+/*
+ * Compares a backup with the last one of each of its shards. It is of another cluster if some shard lacks writes that it had then, and
+ * all shards of one side have been moved. One shard proves nothing, because a failover can lose writes too. last: by root.
+ */
+static void compare_with_last(struct catalog *c, const struct catalog_backup *b, const struct sighting *last)
+{
+    bool has_parted = false, has_later_moved = true, has_earlier_moved = true;
+
+    for (size_t node = 0; node < b->manifest.count; node++) {
+        const size_t later = b->histories[node];
+        const struct sighting *s = &last[catalog_root_since_reset(c, later)];
+
+        if (s->backup == NULL)
+            continue;
+        if (!can_compare(&c->histories[history_of(s)], &c->histories[later]))
+            return;
+        has_parted |= catalog_branch(c, history_of(s), later) < catalog_changed_until(s->backup, s->node);
+        has_later_moved &= first_move(c, later, history_of(s)) != CATALOG_NONE;
+        has_earlier_moved &= first_move(c, history_of(s), later) != CATALOG_NONE;
+    }
+    for (size_t node = 0; node < b->manifest.count && has_parted; node++) {
+        const size_t later = b->histories[node];
+        const struct sighting *s = &last[catalog_root_since_reset(c, later)];
+
+        if (s->backup != NULL && has_later_moved)
+            mark_line(c, first_move(c, later, history_of(s)), history_of(s));
+        else if (s->backup != NULL && has_earlier_moved)
+            mark_line(c, first_move(c, history_of(s), later), later);
+    }
+}
+
+static size_t count_copies(const struct catalog *c)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < c->history_count; i++)
+        count += is_copy(&c->histories[i]);
+    return count;
+}
+
+bool copies_find_by_backups(struct catalog *c)
+{
+    struct sighting *last = xcalloc(c->history_count + 1, sizeof *last);
+    const size_t known = count_copies(c);
+
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
+        if (!shows_whole_cluster(c, b) || has_copy(c, b))
+            continue;
+        compare_with_last(c, b, last);
+        if (has_copy(c, b))
+            continue;
+        for (size_t node = 0; node < b->manifest.count; node++)
+            last[catalog_root_since_reset(c, b->histories[node])] = (struct sighting){b, node};
+    }
+    free(last);
+    return count_copies(c) > known;
 }
 
 /* ---- Before that is known ---- */

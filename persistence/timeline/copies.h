@@ -23,6 +23,9 @@ void copies_find(struct catalog *c, const size_t *order, size_t count);
  */
 bool copies_find_outdated(struct catalog *c, bool (*has_writes)(void *context, size_t history, lsn_t after), void *context);
 
+/* Likewise for a cluster or group without an archive, where the evidence is a backup that lacks writes of the one before it. */
+bool copies_find_by_backups(struct catalog *c);
+
 /*
  * Whether a later round of this master's archive could still show that a folder, which seems to have been moved by that time, is a copy.
  * Until then the copy passes for the master's successor.

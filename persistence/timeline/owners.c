@@ -161,17 +161,6 @@ static void starts_refine(struct grouping *g)
         start_before_successor(g->c, i);
 }
 
-/* The last position that two related histories have in common. */
-static lsn_t branch_of(const struct catalog *c, size_t a, size_t b)
-{
-    lsn_t of_a = UINT64_MAX, of_b = 0;
-
-    for (; a != CATALOG_NONE && !catalog_descends(c, b, a, &of_b); a = c->histories[a].parent)
-        if (c->histories[a].fork < of_a)
-            of_a = c->histories[a].fork;
-    return of_a < of_b ? of_a : of_b;
-}
-
 static bool in_same_replica_group(const struct catalog_history *a, const struct catalog_history *b)
 {
     return a->group_id != NULL && b->group_id != NULL && strcmp(a->group_id, b->group_id) == 0 && a->discarded == b->discarded;
@@ -222,7 +211,7 @@ static bool has_later_successor(const struct catalog *c, size_t history)
 static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 {
     const struct catalog_history *old = &g->c->histories[earlier], *young = &g->c->histories[later];
-    lsn_t branch = branch_of(g->c, earlier, later);
+    lsn_t branch = catalog_branch(g->c, earlier, later);
 
     if (is_of_other_generation(old, young))
         return false;
@@ -251,7 +240,7 @@ static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
 
         if (catalog_root_since_reset(c, order[i]) != root || !may_join(&c->histories[order[i]], &c->histories[own]))
             continue;
-        common = branch_of(c, order[i], own);
+        common = catalog_branch(c, order[i], own);
         if (nearest == CATALOG_NONE || common > most || (common == most && catalog_descends(c, own, order[i], &end))) {
             nearest = order[i];
             most = common;
@@ -359,7 +348,7 @@ static size_t owner_above(const struct catalog *c, size_t history)
 static lsn_t idle_until(struct grouping *g, size_t earlier, size_t later)
 {
     const struct catalog_run *last = g->c->histories[earlier].last_run;
-    const lsn_t branch = branch_of(g->c, earlier, later);
+    const lsn_t branch = catalog_branch(g->c, earlier, later);
 
     if (last == NULL || last->run.reached < branch || first_write(g, earlier, branch, g->c->histories[later].started_ms) != 0)
         return branch;
@@ -484,7 +473,7 @@ enum err owners_assign(struct catalog *c)
     copies_find(c, order, count);
     do /* a second promotion with the same number joins its real owner only when the first is out of the way */
         group_all(&g, order, count);
-    while (discarded_find(c) || copies_find_outdated(c, has_writes_after, &g));
+    while (discarded_find(c) || copies_find_outdated(c, has_writes_after, &g) || copies_find_by_backups(c));
     free(g.group);
     free(g.beside);
     free(g.overlaps);

@@ -18,7 +18,6 @@
 #include "server/node/group_view.h"
 #include "server/replication/repl.h"
 #include "server/snapshot/archiver_priv.h"
-#include "server/snapshot/origin.h"
 #include "server/stat/watch.h"
 
 #include <inttypes.h>
@@ -311,8 +310,6 @@ static void look(struct archiver *a, bool at_once)
     if (repository[0] == '\0' || !is_master(a) || node_loading(a->node, NULL)) {
         if (repository[0] != '\0' && a->run.replid[0] != '\0')
             step_down(a, repository);
-        if (repository[0] != '\0' && !a->has_origin && a->foreign[0] == '\0' && node_is_replica(a->node))
-            a->has_origin = origin_record(a->node) == OK;
         rest(a);
         slot_record_forget(record_of(a));
     } else if (at_once || settings != atomic_load(&a->settings_tried) || is_due(a)) {

@@ -37,7 +37,6 @@ struct archiver {
     msec_t start_tail_ms;               /* the time of the frame that ends at start_tail, once this process has read it */
     char foreign[HISTORY_ID_BYTES + 1]; /* a history whose archive is not this log's; "": none */
     msec_t tried_ms;
-    bool has_origin;  /* it has called origin_record as a replica */
     uint64_t members; /* of its group, at that time: a digest of their ids */
     /* Under lock */
     pthread_mutex_t lock;

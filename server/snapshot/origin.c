@@ -153,21 +153,18 @@ enum err origin_check(struct node *n)
     char mark[VFS_PATH_MAX], home[CONTROL_TEXT_MAX];
     bool restored;
 
+    TRY(home_now(dir, home));
     vfs_path(mark, dir, RESTORED_FILE);
     TRY(folder_has(dir, RESTORED_FILE, &restored));
     if (restored) {
         TRY(history_begin(n, restored_mark));
         TRY(vfs->unlink(vfs->context, mark));
-        return vfs->sync_dir(vfs->context, dir);
+        TRY(vfs->sync_dir(vfs->context, dir));
+    } else if (state.home[0] != '\0' && !is_same_home(state.home, home)) {
+        if (node_is_replica(n))
+            repl_note_moved(node_replication(n));
+        TRY(history_begin(n, restored_mark_moved));
+        TRY(ancestors_end(n, state.home));
     }
-    if (state.home[0] == '\0')
-        return OK;
-    TRY(home_now(dir, home));
-    if (is_same_home(state.home, home))
-        return OK;
-    if (node_is_replica(n))
-        repl_note_moved(node_replication(n));
-    TRY(history_begin(n, restored_mark_moved));
-    TRY(ancestors_end(n, state.home));
-    return home_save(n, home);
+    return strcmp(state.home, home) == 0 ? OK : home_save(n, home);
 }

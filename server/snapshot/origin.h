@@ -1,5 +1,5 @@
 /*
- * origin.h - gives a restored or copied data folder a history of its own, so that it never adds to the archive of the original.
+ * origin.h - gives a restored or copied data folder a history of its own, so that a repository can tell it from the original.
  */
 #ifndef CAIRN_SERVER_SNAPSHOT_ORIGIN_H
 #define CAIRN_SERVER_SNAPSHOT_ORIGIN_H
@@ -9,7 +9,7 @@
 
 struct node;
 
-/* At the start, when the node's role is known and before anything is appended to the log. */
+/* At the start, when the node's role is known and before anything is appended to the log. It also records where the log folder is. */
 enum err origin_check(struct node *n) WARN_UNUSED;
 
 /* After CLUSTER RESET: what the node writes from now on no longer belongs to the cluster that it has left. */
@@ -22,7 +22,7 @@ enum err origin_accept_loss(struct node *n) WARN_UNUSED;
 /* What this master has logged since that position, where it started, may collide with what a later state of it had logged there. */
 enum err origin_branch_at(struct node *n, lsn_t common) WARN_UNUSED;
 
-/* On a node with a repository: records where the log folder is, so that a later start notices a copy of it. */
+/* Records where the log folder is, which takes back origin_disown. */
 enum err origin_record(struct node *n) WARN_UNUSED;
 
 /* Makes the next start treat the folder as a copy, which has only the log up to `common` in common with the original. */

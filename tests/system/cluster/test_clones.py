@@ -46,9 +46,11 @@ def snapshot_of(node: Server) -> str:
 
 
 def roll_back(node: Server, snapshot: str) -> None:
+    """The folders stay, because a master that finds new ones takes a new replication ID, which makes the rollback easier to see."""
     node.kill()
-    shutil.rmtree(node.folder)
-    shutil.copytree(snapshot, node.folder)
+    for path in [path for path in Path(node.folder).rglob("*") if not path.is_dir()]:
+        path.unlink()
+    shutil.copytree(snapshot, node.folder, dirs_exist_ok=True)
 
 
 def saved_by(peer: Server, pattern: str) -> int:
@@ -200,6 +202,14 @@ def rollback_asynchronous() -> None:
 def rollback_synchronous() -> None:
     with shard(3, True) as nodes:
         expect_rollback_survived(nodes, True)
+
+
+@test("a master that is rolled back and rebooted loses no acknowledged write")
+def rollback_with_reboot() -> None:
+    for copies, synchronous in ((2, False), (3, True)):
+        with shard(copies, synchronous) as nodes:
+            boot_anew(*nodes)
+            expect_rollback_survived(nodes, True)
 
 
 @test("a master that is rolled back to a snapshot from before the upgrade loses no acknowledged write")
@@ -462,7 +472,7 @@ def refuses_full_sync_on_slow_disk(reboots: bool) -> None:
             boot_anew(master)
         disk = SickDisk(master, steady=True)
         serving_master([master.start()])
-        equal(field(master, "master_replid2" if reboots else "master_replid"), replid)
+        equal(field(master, "master_replid") != replid, reboots, "only the reboot changes the replication ID")
 
         def has_found_out() -> bool:
             """The real replica asks too rarely to hit the moments in which the master waits for its disk."""
