@@ -243,17 +243,24 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     background_wake(r->list.feed_thread);
 }
 
-static bool can_continue(struct repl *r, struct slice id, int64_t offset, struct history *h)
+/* history_holds for the ID as PSYNC has it. */
+static bool holds_id(const struct history *h, struct slice id, lsn_t processed, lsn_t tail)
 {
     char replid[HISTORY_ID_BYTES + 1] = "";
+
+    if (id.size != HISTORY_ID_BYTES)
+        return false;
+    memcpy(replid, id.data, HISTORY_ID_BYTES);
+    return history_holds(h, replid, processed, tail);
+}
+
+static bool can_continue(struct repl *r, struct slice id, int64_t offset, struct history *h)
+{
     struct wal_figures w;
 
     wal_history(r->wal, h);
-    if (id.size != HISTORY_ID_BYTES || offset < 1)
-        return false;
-    memcpy(replid, id.data, HISTORY_ID_BYTES);
     wal_figures(r->wal, &w);
-    return (lsn_t)offset - 1 >= w.first && history_holds(h, replid, (lsn_t)offset - 1, w.tail);
+    return offset >= 1 && (lsn_t)offset - 1 >= w.first && holds_id(h, id, (lsn_t)offset - 1, w.tail);
 }
 
 /* Same history, same offset, but other bytes before it: one of the two folders is not what it was. */
@@ -295,11 +302,7 @@ static bool is_in_doubt(struct repl *r)
  */
 static bool may_lack_writes_of(struct repl *r, struct slice id, const struct history *own)
 {
-    char replid[HISTORY_ID_BYTES + 1] = "";
-
-    if (id.size == HISTORY_ID_BYTES)
-        memcpy(replid, id.data, HISTORY_ID_BYTES);
-    return (history_holds(own, replid, 0, 0) && repl_is_unconfirmed(r)) || is_in_doubt(r);
+    return (holds_id(own, id, 0, 0) && repl_is_unconfirmed(r)) || is_in_doubt(r);
 }
 
 #define CHECKING "LOADING This master is checking with the other nodes that its data is current"
