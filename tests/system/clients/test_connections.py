@@ -91,8 +91,8 @@ def _():
             except OSError:                            # there is nothing left for it
                 pass
         with server.connect() as c:
-            closed = c.must("INFO", "stats")
-            true(b"client_query_buffer_limit_disconnections:0\r" not in closed, "the last of them were closed")
+            wait_until(lambda: b"client_query_buffer_limit_disconnections:0\r" not in c.must("INFO", "stats"), 30,
+                       "the server has read their requests, and closed the last of them")
             equal(c.must("SET", "k", "v"), b"OK")
         grown = server.rss_bytes() - before
         true(grown < 100 << 20, f"they take {grown >> 20} MB")
