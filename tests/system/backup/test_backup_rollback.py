@@ -3,9 +3,11 @@ import contextlib
 import shutil
 from collections.abc import Iterator
 
+from harness.clones import roll_back
 from harness.cluster import Cluster
 from harness.group import Group
 from harness.in_sync import ask, field, wait_field
+from harness.powercut import boot_anew
 from harness.replicas import follow, wait_caught_up
 from harness.restoring import everywhere, masters, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
@@ -26,8 +28,7 @@ def undone_by_rollback(*nodes: Server) -> Iterator[None]:
     for node in nodes:
         node.stop()
     for node, copy in zip(nodes, copies):
-        shutil.rmtree(node.folder)
-        shutil.copytree(copy, node.folder)
+        roll_back(node, copy)
         node.start()
 
 
@@ -84,6 +85,27 @@ def rolled_back_group() -> None:
             repository.backup(group.fail_over())
         must(group.wait_healthy(), "SET", "later", 1)
         true("warning" not in repository.backup(group.master()), "the backup is current")
+    equal(restored_keys(repository), [b"kept", b"later"])
+
+
+@test("machines that are rolled back and rebooted may be a copy, so latest needs an owner until the undone data is pruned")
+def rolled_back_and_rebooted() -> None:
+    repository = Repository()
+    with Cluster(3) as cluster:
+        everywhere(cluster.nodes, [("SET", "kept", "1")])
+        with undone_by_rollback(*cluster.nodes):
+            cluster.wait_ok()
+            everywhere(cluster.nodes, [("SET", "undone", "1")])
+            repository.backup(cluster.nodes[0])
+            boot_anew(*cluster.nodes)
+        cluster.wait_ok()
+        everywhere(cluster.nodes, [("SET", "later", "1")])
+        repository.backup(cluster.nodes[0])
+    true("--owner" in refusal_of_latest(repository), "either may be the real one")
+    undone, present = (owner["id"] for owner in owners(repository))
+    equal(restored_keys(repository, f"--owner={undone}"), [b"kept", b"undone"])
+    equal(restored_keys(repository, f"--owner={present}"), [b"kept", b"later"])
+    repository.run("prune", "--all", f"--owner={undone}")
     equal(restored_keys(repository), [b"kept", b"later"])
 
 

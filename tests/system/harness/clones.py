@@ -39,7 +39,7 @@ def snapshot_of(node: Server) -> str:
 
 
 def roll_back(node: Server, snapshot: str) -> None:
-    """The folders stay, because a master that finds new ones takes a new replication ID, which makes the rollback easier to see."""
+    """Puts back only the files. A master that finds new folders takes a new replication ID, as it does after a reboot."""
     node.kill()
     for path in [path for path in Path(node.folder).rglob("*") if not path.is_dir()]:
         path.unlink()

@@ -4,12 +4,13 @@ import shutil
 import signal
 import time
 
+from harness.clones import roll_back
 from harness.cluster import fields
 from harness.features import needs
 from harness.proxy import Proxy
 from harness.resp import plain
 from harness.runner import equal, test
-from harness.server import Server, subject_is_redis, wait_until
+from harness.server import Server, subject_is_redis, temporary_folder, wait_until
 from harness.shards import fail_over, pairs, ready, role, six, sync
 
 
@@ -114,7 +115,7 @@ def _():
             c.pipeline([("SET", f"a:{i}", i) for i in range(200)])
         wait_until(lambda: offset(replica) == offset(primary), 60, "every byte")
         primary.stop()
-        shutil.copytree(primary.folder, primary.folder + ".older")
+        older = shutil.copytree(primary.folder, temporary_folder(), dirs_exist_ok=True)
         primary.start()
         with primary.connect() as c:
             c.pipeline([("SET", f"b:{i}", i) for i in range(200)])
@@ -122,8 +123,7 @@ def _():
         before, end = copies(replica), offset(replica)
         replica.stop()
         primary.stop()
-        shutil.rmtree(primary.folder)
-        os.rename(primary.folder + ".older", primary.folder)
+        roll_back(primary, older)
         primary.start()
         with primary.connect() as c:
             c.pipeline([("SET", f"c:{i}", i) for i in range(300)])
