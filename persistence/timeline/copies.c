@@ -90,13 +90,13 @@ static msec_t line_seen_ms(const struct catalog *c, size_t first)
     return seen_ms;
 }
 
-/* After a reboot the original's masters have the mark too. Such a one has a copy of its own, or has begun with the original. */
+/* After a reboot the original's masters have the mark too. Its shard has another copy then, or it has begun with the original. */
 static bool is_of_original(const struct catalog *c, size_t history, const struct catalog_history *copy)
 {
     const msec_t started_ms = c->histories[history].started_ms;
 
     for (size_t i = 0; i < c->history_count; i++)
-        if (is_copy(&c->histories[i]) && catalog_descends(c, c->histories[i].original, history, &(lsn_t){0}))
+        if (is_copy(&c->histories[i]) && catalog_root_since_reset(c, i) == catalog_root_since_reset(c, history))
             return true;
     return llabs(started_ms - c->histories[copy->original].started_ms) < llabs(started_ms - copy->started_ms);
 }

@@ -276,8 +276,8 @@ def copy_boots_later() -> None:
     equal(restored_keys(repository, "--until=latest", f"--owner={other}"), [b"staging"])
 
 
-@test("the shards of a cluster and its copy are not mixed after both have rebooted masters and prune has deleted the time before")
-def reboots_in_any_order() -> None:
+def pruned_after_reboots(runs_beside_first: bool) -> tuple[Repository, dict[str, list[bytes]]]:
+    """A cluster and its copy reboot their masters in turn. Returns the keys of each owner's newest backup, which prune must have kept."""
     repository = Repository()
     with Cluster(3, **archiving(repository) | {"cluster_node_timeout": 60000}) as cluster:
         repository.backup(cluster.nodes[0])
@@ -285,6 +285,8 @@ def reboots_in_any_order() -> None:
         with copy_of(cluster, repository) as copy:
             everywhere(cluster.nodes, [("SET", f"production{i}", "1") for i in range(20)])
             everywhere(copy.nodes, [("SET", f"staging{i}", "1") for i in range(20)])
+            if runs_beside_first:
+                archive_for_a_while(*cluster.nodes, *copy.nodes)
             for nodes in ([cluster.nodes[0], *copy.nodes[1:]], [copy.nodes[0], *cluster.nodes[1:]]):
                 boot_anew(*nodes)
                 for node in nodes:
@@ -297,8 +299,25 @@ def reboots_in_any_order() -> None:
             repository.backup(copy.nodes[0])
             archived(*cluster.nodes, *copy.nodes)
     repository.run("prune", "--keep-last=1")
-    refusals = [refusal_of_latest(repository, "--until=all", f"--owner={owner['id']}") for owner in owners(repository)]
-    true(len(refusals) == 2 and all("cannot be told apart" in refusal for refusal in refusals), str(refusals))
+    keys = {owner["id"]: restored_keys(repository, f"--owner={owner['id']}") for owner in owners(repository)}
+    equal(sorted(keys.values()), [sorted(f"{side}{i}".encode() for i in range(20)) for side in ("production", "staging")])
+    return repository, keys
+
+
+@test("the shards of a cluster and its copy are not mixed after both have rebooted masters and prune has deleted the time before")
+def reboots_in_any_order() -> None:
+    """On a slow machine the two overlap for long enough before the reboots, so that the repository can tell them apart after all."""
+    repository, keys = pruned_after_reboots(runs_beside_first=False)
+    for owner, expected in keys.items():
+        if "cannot be told apart" not in refusal_of_latest(repository, "--until=all", f"--owner={owner}"):
+            equal(restored_keys(repository, "--until=all", f"--owner={owner}"), expected)
+
+
+@test("a master that reboots soon after its cluster's copy has started stays with the original")
+def reboot_after_copy() -> None:
+    repository, keys = pruned_after_reboots(runs_beside_first=True)
+    for owner, expected in keys.items():
+        equal(restored_keys(repository, "--until=all", f"--owner={owner}"), expected)
 
 
 @test("old copies of all machines that start when their cluster has stopped do not take its place")
