@@ -41,6 +41,7 @@ static void rest(struct archiver *a)
 {
     a->run.replid[0] = a->saved_run.replid[0] = '\0';
     a->tried_ms = 0;
+    a->is_in_gap = false;
     archive_audit_rest(a->audit);
     pthread_mutex_lock(&a->lock);
     archive_hold_forget(&a->hold);
@@ -168,6 +169,7 @@ static enum err find_repository(struct archiver *a, const char *path)
     buf_free(&key_file);
     if (a->place.changed) {
         a->run.replid[0] = a->saved_run.replid[0] = '\0';
+        a->is_in_gap = false;
         archive_audit_rest(a->audit);
     }
     a->place.changed = false;
@@ -247,7 +249,7 @@ static enum err round_run(struct archiver *a, const char *path)
     pthread_mutex_unlock(&a->lock);
     if (is_master(a) && !atomic_load(&a->finishing))
         archive_audit_round(a->audit, a->has_news);
-    a->has_news = false;
+    a->has_news = a->is_in_gap = false;
     return OK;
 }
 

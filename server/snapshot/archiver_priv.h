@@ -29,6 +29,7 @@ struct archiver {
     uint32_t generation;        /* of the log that it continues */
     struct archive_notes notes; /* of the run */
     bool notes_saved;
+    bool is_in_gap;                          /* a gap has been reported, and no round has succeeded since */
     bool has_news;                           /* for the audit: the run or its notes have changed since the last complete round */
     struct archive_run saved_run;            /* the text that this repository had last; replid "": none */
     char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */

@@ -91,9 +91,12 @@ static void begin(struct archiver *a, const struct archive_run *runs, size_t cou
     begin_at_first(a, r);
 }
 
-/* The archive lacks this part of the history. */
+/* The archive lacks this part of the history. Each round finds that again for as long as the repository cannot be written. */
 static void note_gap(struct archiver *a, lsn_t from, lsn_t to)
 {
+    if (a->is_in_gap)
+        return;
+    a->is_in_gap = true;
     log_event(LOG_WARNING, "archive_gap from=%" PRIu64 " to=%" PRIu64 ": take a backup", from, to);
     archive_audit_count_gap(a->audit);
 }
