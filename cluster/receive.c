@@ -197,6 +197,7 @@ static void forget(struct cluster *c, const struct node *sender, const struct co
     handshake_forget(c, n->id, ttl);
     removal_add(c, n);
     handshake_remove_node(c, n);
+    cluster_changed_durable(c); /* from now on, CLUSTER FORGET of that node replies OK at once */
 }
 
 static void apply_forgotten(struct cluster *c, const struct incoming *in)

@@ -419,6 +419,7 @@ START_TEST(forget__tells_others_by_extension_and_obeys_theirs)
     codec_finish(&m, 0, 1);
     lab_deliver(&l, a->in, &m);
     ck_assert_ptr_null(lab_node(&l, c));
+    ck_assert(lab_action(&l, CLUSTER_PERSIST, 0) != NULL && lab_action(&l, CLUSTER_PERSIST, 0)->sync);
     lab_close(&l);
 }
 END_TEST
