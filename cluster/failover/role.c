@@ -39,7 +39,7 @@ void role_follow(struct cluster *c, struct node *master)
     c->any_lost = false;
     memset(c->ownership->arriving, 0, sizeof c->ownership->arriving);
     c->ownership->arriving_count = 0;
-    c->ownership->awaits_heir = false;
+    c->ownership->awaits_heir = c->ownership->suspects_heir = false;
     inherit_forget(c);
     c->repl_whole = c->repl_unconfirmed = c->repl_link_up = false;
     c->repl_heard = c->now;

@@ -19,6 +19,7 @@ struct ownership_state {
     uint64_t claim_number; /* of this node's last open claim */
     msec_t offered_at;     /* when this node last offered slots */
     bool awaits_heir;      /* the last slot of this shard has gone to an open claim, and this node follows who settles it */
+    bool suspects_heir;    /* all its slots have gone to one empty node during an import, and this node has not followed that one */
     slot_t last_slot;
     struct { /* replica: the marks of its master: inherit.h */
         struct node *migrating[SLOTS], *importing[SLOTS];

@@ -287,6 +287,10 @@ static void follow_slots(struct cluster *c, const struct claim *claim)
     if (!c->replication)
         return;
     master = new_master(c, claim);
+    if (master == NULL && claim->taken > 0 && claim->claimed == claim->taken && claim->my_master->slot_count == 0) {
+        c->ownership->suspects_heir = true;
+        c->ownership->last_slot = claim->last_taken;
+    }
     if (master != NULL && !node_same_shard(master, c->myself) && is_unsettled(c, claim)) {
         c->ownership->awaits_heir = true;
         c->ownership->last_slot = claim->last_taken;
@@ -295,8 +299,23 @@ static void follow_slots(struct cluster *c, const struct claim *claim)
     }
 }
 
+/*
+ * A replica stays with an importing master whose slots have all gone to one empty node. But that node may be a new replica which took over
+ * before it had heard its shard's ID, so it is followed if the master fails.
+ */
+static void follow_suspected_heir(struct cluster *c, struct node *n)
+{
+    const struct node *master = c->myself->master;
+
+    c->ownership->suspects_heir &= master != NULL && master->slot_count == 0 && imports_slots(c);
+    if (c->ownership->suspects_heir && c->owner[c->ownership->last_slot] == n && node_is(master, NODE_PFAIL | NODE_FAIL))
+        (void)try_follow(c, n);
+}
+
 void update_follow_heir(struct cluster *c, struct node *n, const struct open_claim *open, const uint8_t *slots)
 {
+    if (c->ownership->suspects_heir)
+        follow_suspected_heir(c, n);
     if (!c->ownership->awaits_heir || !claim_is_sure(c, n, open, slots, c->ownership->last_slot))
         return;
     c->ownership->awaits_heir = false;

@@ -331,6 +331,29 @@ START_TEST(update_rule__who_joins_the_shard_is_followed_only_if_it_took_all)
 }
 END_TEST
 
+/* The other replica is new and has not heard its master's shard ID, so its takeover looks like a migration of all slots. */
+START_TEST(update_rule__the_replica_of_an_importing_master_follows_an_unknown_heir_once_the_master_fails)
+{
+    for (int had_slots = 0; had_slots < 2; had_slots++) {
+        struct shard s;
+        struct peer *claimant;
+
+        scene_open_shard(&s);
+        scene_slot(&s.l, CLUSTER_EVENT_ARRIVING, 10001);
+        claimant = had_slots ? s.b : lab_peer(&s.l, 3, 'd', 0, -1, -1);
+        claimant->config_epoch = claimant->current_epoch = 9;
+        scene_claims(claimant, 0, had_slots ? 10000 : 5000);
+        lab_say(&s.l, claimant, CODEC_PING);
+        lab_say(&s.l, claimant, CODEC_PING);
+        ck_assert_ptr_eq(s.l.core->myself->master, lab_node(&s.l, s.a));
+        lab_say_fail(&s.l, s.c, s.a);
+        lab_say(&s.l, claimant, CODEC_PING);
+        ck_assert_ptr_eq(s.l.core->myself->master, lab_node(&s.l, had_slots ? s.a : claimant));
+        lab_close(&s.l);
+    }
+}
+END_TEST
+
 /* Both ends of a move were replaced, and the old target has claimed the slot all the same: all nodes must have one map. */
 START_TEST(update_rule__a_slot_being_imported_goes_to_a_greater_epoch_and_stays_open)
 {
@@ -437,6 +460,7 @@ int main(void)
     tcase_add_test(tests, update_rule__keys_are_copies_if_the_claimant_turns_out_to_be_of_this_shard);
     tcase_add_test(tests, update_rule__a_source_that_comes_back_follows_its_heir_whatever_it_was_moving);
     tcase_add_test(tests, update_rule__who_joins_the_shard_is_followed_only_if_it_took_all);
+    tcase_add_test(tests, update_rule__the_replica_of_an_importing_master_follows_an_unknown_heir_once_the_master_fails);
     tcase_add_test(tests, update_rule__a_slot_being_imported_goes_to_a_greater_epoch_and_stays_open);
     tcase_add_test(tests, update_message__counts_only_with_a_newer_epoch);
     tcase_add_test(tests, role__a_master_that_becomes_a_replica_loses_its_slots);
