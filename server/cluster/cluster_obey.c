@@ -359,6 +359,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
 /*
  * What must be known before any action. Once a message has left or a slot is being dropped, keys of the old owner may disappear. And once
  * a master that is behind has answered a PING or changed its replication ID, nothing else keeps a full sync from erasing a replica's data.
+ * That a node is a copy is reported only after it has been saved.
  */
 static void prepare_step(struct cluster_service *s, const struct cluster_actions *todo)
 {
@@ -371,7 +372,7 @@ static void prepare_step(struct cluster_service *s, const struct cluster_actions
         return;
     map = xmalloc(sizeof *map);
     cluster_map(s->core, map);
-    if (s->repl != NULL && identity_is_behind(s->core))
+    if (s->repl != NULL && identity_is_behind(s->core) && identity_status(s->core) != IDENTITY_STATUS_COPY)
         update_replication(s, map);
     record_slots(s, map);
     cluster_map_free(map);

@@ -9,6 +9,7 @@ from harness.group import Group
 from harness.in_sync import Appender, ask, field, wait_field, wait_in_sync
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
+from harness.sick_disk import SickDisk
 
 
 @test("clones of a running master and of its replica take no write, and can be added only after a reset")
@@ -31,6 +32,21 @@ def clones() -> None:
                     tool("add", master.address, clone.address, "--replica-of", master.address, "--force")
                     wait_in_sync(*nodes, clone)
                     client.check(master)
+
+
+@test("a clone that first finds itself behind a replica reports that it is a copy only after it has saved that")
+def verdict_is_saved_first() -> None:
+    with shard(2, True) as (master, _):
+        clone = Server(cluster=True, folder=snapshot_of(master), sync_replication="yes")
+        SickDisk(clone).set(sync=200, below="nodes.conf")
+        must(serving_master([master]), "SET", "key", "value")
+        master.pause()
+        with clone:
+            wait_field(clone, "data_loss_detected", 1)
+            master.resume()
+            wait_field(clone, "node_identity", "copy")
+            master.pause()
+            equal(field(clone.restart(kill=True), "node_identity"), "copy")
 
 
 @test("a clone at an unlisted address does not take the place of a group's node that is down")
