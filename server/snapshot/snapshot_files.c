@@ -265,7 +265,7 @@ static enum err write_log(struct node *n, struct snapshot_files *f)
     vfs_path(c.from, node_dir(n), "log");
     vfs_path(c.dir, f->dir, "log");
     wal_history(c.wal, &h);
-    TRY(wal_write_to(c.wal, f->cut));
+    TRY(wal_sync_to(c.wal, f->cut)); /* or a power cut could make the node look like a rolled back copy of itself */
     TRY(segment_dir_read(vfs_posix(), c.from, h.generation, false, &c.segments));
     e = write_segments(&c, from, f->cut, &first, f);
     if (e == OK)
