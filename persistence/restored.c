@@ -11,7 +11,7 @@
 
 enum { MARK_DIGITS = 10, RANDOM_DIGITS = HISTORY_ID_BYTES - MARK_DIGITS };
 
-/* Before the mark UNSURE, these digits are a Unix time in milliseconds. The 72 bits before them stay random. */
+/* Before the marks UNSURE and MOVED_AT, these digits are a Unix time in milliseconds. The 72 bits before them stay random. */
 enum { TIME_DIGITS = 12, TIME_AT = RANDOM_DIGITS - TIME_DIGITS };
 #define TIME_MS_MAX ((INT64_C(1) << (4 * TIME_DIGITS)) - 1)
 
@@ -21,7 +21,8 @@ enum { TIME_DIGITS = 12, TIME_AT = RANDOM_DIGITS - TIME_DIGITS };
 #define LOSS UINT64_C(0x5555555555555555)
 #define LOSS_ACCEPTED UINT64_C(0xAAAAAAAAAAAAAAAA)
 #define UNSURE UINT64_C(0x3333333333333333)
-#define MOVED UINT64_C(0xCCCCCCCCCCCCCCCC)
+#define MOVED UINT64_C(0xCCCCCCCCCCCCCCCC) /* only read */
+#define MOVED_AT UINT64_C(0x6666666666666666)
 
 static void mark(char replid[HISTORY_ID_BYTES + 1], uint64_t mask)
 {
@@ -39,6 +40,23 @@ static bool is_marked(const char replid[HISTORY_ID_BYTES + 1], uint64_t mask)
     memcpy(marked, replid, sizeof marked);
     mark(marked, mask);
     return memcmp(marked, replid, HISTORY_ID_BYTES) == 0;
+}
+
+static void mark_with_time(char replid[HISTORY_ID_BYTES + 1], uint64_t mask, msec_t time_ms)
+{
+    char digits[17];
+
+    snprintf(digits, sizeof digits, "%0*" PRIx64, TIME_DIGITS, (uint64_t)(time_ms > 0 && time_ms <= TIME_MS_MAX ? time_ms : 0));
+    memcpy(replid + TIME_AT, digits, TIME_DIGITS);
+    mark(replid, mask);
+}
+
+static msec_t time_of_mark(const char replid[HISTORY_ID_BYTES + 1], uint64_t mask)
+{
+    char digits[TIME_DIGITS + 1] = "";
+
+    memcpy(digits, replid + TIME_AT, TIME_DIGITS);
+    return is_marked(replid, mask) ? (msec_t)strtoull(digits, NULL, 16) : 0;
 }
 
 void restored_mark(char replid[HISTORY_ID_BYTES + 1])
@@ -61,14 +79,19 @@ bool restored_is_marked_reset(const char replid[HISTORY_ID_BYTES + 1])
     return is_marked(replid, RESET);
 }
 
-void restored_mark_moved(char replid[HISTORY_ID_BYTES + 1])
+void restored_mark_moved(char replid[HISTORY_ID_BYTES + 1], msec_t time_ms)
 {
-    mark(replid, MOVED);
+    mark_with_time(replid, MOVED_AT, time_ms);
+}
+
+msec_t restored_moved_at(const char replid[HISTORY_ID_BYTES + 1])
+{
+    return time_of_mark(replid, MOVED_AT);
 }
 
 bool restored_is_marked_moved(const char replid[HISTORY_ID_BYTES + 1])
 {
-    return is_marked(replid, MOVED);
+    return is_marked(replid, MOVED_AT) || is_marked(replid, MOVED);
 }
 
 void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1])
@@ -83,19 +106,12 @@ void restored_mark_loss_accepted(char replid[HISTORY_ID_BYTES + 1])
 
 void restored_mark_unsure_after(char replid[HISTORY_ID_BYTES + 1], msec_t time_ms)
 {
-    char digits[17];
-
-    snprintf(digits, sizeof digits, "%0*" PRIx64, TIME_DIGITS, (uint64_t)(time_ms > 0 && time_ms <= TIME_MS_MAX ? time_ms : 0));
-    memcpy(replid + TIME_AT, digits, TIME_DIGITS);
-    mark(replid, UNSURE);
+    mark_with_time(replid, UNSURE, time_ms);
 }
 
 msec_t restored_sure_until(const char replid[HISTORY_ID_BYTES + 1])
 {
-    char digits[TIME_DIGITS + 1] = "";
-
-    memcpy(digits, replid + TIME_AT, TIME_DIGITS);
-    return is_marked(replid, UNSURE) ? (msec_t)strtoull(digits, NULL, 16) : 0;
+    return time_of_mark(replid, UNSURE);
 }
 
 void restored_mark_unsure(char replid[HISTORY_ID_BYTES + 1])

@@ -13,7 +13,7 @@
  * replica that was cut off. A restore then does not take its log for the predecessor's last moments (timeline/takeover.h).
  *
  * A sixth mark says that the data folder may be a copy: it has been moved, or its machine has rebooted. Only the repository can show
- * whether it is one (timeline/copies.h).
+ * whether it is one (timeline/copies.h). It includes the time, which a repository without an archive has no other way to learn.
  */
 #ifndef CAIRN_PERSISTENCE_RESTORED_H
 #define CAIRN_PERSISTENCE_RESTORED_H
@@ -29,7 +29,9 @@ bool restored_is_marked(const char replid[HISTORY_ID_BYTES + 1]);
 void restored_mark_reset(char replid[HISTORY_ID_BYTES + 1]);
 bool restored_is_marked_reset(const char replid[HISTORY_ID_BYTES + 1]);
 
-void restored_mark_moved(char replid[HISTORY_ID_BYTES + 1]);
+/* restored_moved_at returns the Unix time, or 0 for any other id, such as the mark of an earlier build, which has no time. */
+void restored_mark_moved(char replid[HISTORY_ID_BYTES + 1], msec_t time_ms);
+msec_t restored_moved_at(const char replid[HISTORY_ID_BYTES + 1]);
 bool restored_is_marked_moved(const char replid[HISTORY_ID_BYTES + 1]);
 
 void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1]);

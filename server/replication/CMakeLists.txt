@@ -16,6 +16,7 @@ room(server_replication
         state/repl_backup_times.c
         state/repl_holdings.c
         state/repl_ledger.c
+        state/repl_moved.c
         state/repl_region.c
         state/repl_slot_marks.c
         state/repl_state.c

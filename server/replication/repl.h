@@ -44,8 +44,6 @@ enum err repl_sync_reset(struct repl *r) WARN_UNUSED;
 void repl_follow(struct repl *r, const char *node_id, const char *ip, uint16_t port);
 void repl_promote(struct repl *r);
 void repl_note_reset(struct repl *r); /* the core has accepted SYNCSET RESET */
-/* This replica's folder was moved or copied. If it is promoted before it has followed a master, its history gets the mark for that. */
-void repl_note_moved(struct repl *r);
 
 /* ---- What the commands need ---- */
 

@@ -25,6 +25,7 @@
 #include "server/node/commit_gate.h"
 #include "server/node/group_view.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/state/repl_moved.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
 
@@ -75,23 +76,6 @@ enum err repl_role_begin_history(struct repl *r, msec_t complete_until_ms)
     return wal_history_adopt(r->wal, replid);
 }
 
-void repl_note_moved(struct repl *r)
-{
-    atomic_store(&r->role.is_moved, true);
-}
-
-/* An id has room for one mark, so this one gets an empty history before that of the promotion. */
-static enum err mark_if_moved(struct repl *r)
-{
-    char replid[HISTORY_ID_BYTES + 1];
-
-    if (!atomic_exchange(&r->role.is_moved, false))
-        return OK;
-    replid_draw(replid);
-    restored_mark_moved(replid);
-    return wal_history_adopt(r->wal, replid);
-}
-
 /* Under role.lock; the link does nothing any more. */
 enum err repl_role_lead(struct repl *r)
 {
@@ -99,7 +83,7 @@ enum err repl_role_lead(struct repl *r)
     const bool is_member = !atomic_exchange(&r->role.is_reset, false) && repl_sync_is_on(r) && node_has_bus(r->node);
     const msec_t complete_until_ms = repl_link_complete_until(r);
 
-    TRY(mark_if_moved(r));
+    TRY(repl_moved_on_promotion(r));
     TRY(repl_role_begin_history(r, is_member ? LAST_WRITES_ALL : complete_until_ms));
     TRY(repl_copy_lead(r));
     repl_sync_set_role(r, false);

@@ -4,8 +4,7 @@
  * disk or a machine differs only in the last two.
  *
  * A folder that was merely moved, or whose machine has rebooted, looks like a copy. That is harmless: replicas continue without a full
- * sync, and the repository treats the new history as a successor unless the old one has gone on. A replica takes its master's history, so
- * it needs one of its own only if it is promoted before it has reached a master, as in a copy of all machines.
+ * sync, and the repository treats the new history as a successor unless the old one has gone on.
  */
 #include "server/snapshot/origin.h"
 
@@ -19,6 +18,7 @@
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 #include "server/replication/state/repl_backup_times.h"
+#include "server/replication/state/repl_moved.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -93,7 +93,7 @@ static enum err ancestors_end(struct node *n, const char *home)
     const size_t prefix = strlen(CONTROL_DISOWNED);
     lsn_t common;
 
-    if (strncmp(home, CONTROL_DISOWNED, prefix) != 0 || !num_parse_u64(slice_str(home + prefix), &common) || node_is_replica(n))
+    if (strncmp(home, CONTROL_DISOWNED, prefix) != 0 || !num_parse_u64(slice_str(home + prefix), &common))
         return OK;
     return ancestors_end_at(n, common);
 }
@@ -161,9 +161,9 @@ enum err origin_check(struct node *n)
         TRY(vfs->unlink(vfs->context, mark));
         TRY(vfs->sync_dir(vfs->context, dir));
     } else if (state.home[0] != '\0' && !is_same_home(state.home, home)) {
+        TRY(repl_moved_note(node_replication(n), home));
         if (node_is_replica(n))
-            repl_note_moved(node_replication(n));
-        TRY(history_begin(n, restored_mark_moved));
+            return OK;
         TRY(ancestors_end(n, state.home));
     }
     return strcmp(state.home, home) == 0 ? OK : home_save(n, home);

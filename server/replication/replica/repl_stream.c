@@ -23,6 +23,7 @@
 #include "server/replication/replica/repl_apply_threads.h"
 #include "server/replication/replica/repl_release.h"
 #include "server/replication/replica/replica_priv.h"
+#include "server/replication/state/repl_moved.h"
 #include "server/run/execute.h"
 #include "server/run/oversize.h"
 #include "server/run/resp.h"
@@ -424,6 +425,7 @@ enum err repl_stream_run(struct repl_wire *w, const struct repl_peer_history *ma
     enum err e;
 
     TRY(repl_source_note(r, r->replica->peer_directory_id));
+    TRY(repl_moved_on_stream(r));
     TRY(repl_unapplied_check(r)); /* a full sync may have left something out */
     r->unapplied.needs_full_sync = false;
     TRY(repl_dialect_begin(r));
@@ -439,7 +441,6 @@ enum err repl_stream_run(struct repl_wire *w, const struct repl_peer_history *ma
         st.a.db = 0;
     repl_ready_begin(r, master);
     repl_copy_set_confirmed(r, true);
-    atomic_store(&r->role.is_moved, false);
     st.synchronous = repl_sync_stream_begin(r);
     atomic_store(&r->link.state, REPL_LINK_CONNECTED);
     e = follow(&st);

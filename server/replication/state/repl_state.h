@@ -32,7 +32,8 @@ struct repl_role {
     atomic_bool failover_refused;  /* set by the link, which then rests until the tick has taken the role back */
     atomic_bool failover_has_term; /* set by the link: a synchronous target has saved its new term, and then failed */
     atomic_bool is_reset;          /* SYNCSET RESET is promoting this replica, which may have missed committed writes */
-    atomic_bool is_moved;          /* repl_note_moved; the start of a stream clears it */
+    atomic_bool is_moved;          /* new_home has not been recorded yet (repl_moved.h) */
+    char new_home[CONTROL_TEXT_MAX];
 };
 
 enum repl_link_state { /* as ROLE tells them */

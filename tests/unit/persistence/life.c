@@ -353,12 +353,13 @@ static void mark_moved(struct life *l, struct history *h, lsn_t tail)
     char replid[HISTORY_ID_BYTES + 1] = "";
 
     rng_hex(&l->rng, replid, HISTORY_ID_BYTES);
-    restored_mark_moved(replid);
+    restored_mark_moved(replid, l->now_ms);
     history_fork(h, replid, tail);
 }
 
-/* mark: a function of restored.h, or NULL. */
-static void term_begin(struct life *l, struct region *r, unsigned shard, void (*mark)(char *replid))
+enum mark { UNMARKED, UNSURE, MOVED }; /* of restored.h */
+
+static void term_begin(struct life *l, struct region *r, unsigned shard, enum mark mark)
 {
     struct shard *s = &r->shards[shard];
     struct term *t = &l->terms[l->term_count++];
@@ -366,8 +367,10 @@ static void term_begin(struct life *l, struct region *r, unsigned shard, void (*
 
     check(l->term_count < TERMS_MAX);
     rng_hex(&l->rng, replid, HISTORY_ID_BYTES);
-    if (mark != NULL)
-        mark(replid);
+    if (mark == UNSURE)
+        restored_mark_unsure(replid);
+    else if (mark == MOVED)
+        restored_mark_moved(replid, l->now_ms);
     *t =
         (struct term){.history = {.generation = 1, .boot = "none"}, .notes = {.started_ms = l->now_ms, .interval_s = 1}, .parent = s->term};
     if (s->term != NULL) {
@@ -473,7 +476,7 @@ static void fail_over(struct life *l, struct region *r)
     master = r->shards[shard];
     r->shards[shard] = replica;
     l->folders_move = kind == CRASH;
-    term_begin(l, r, shard, kind != CRASH ? restored_mark_unsure : NULL);
+    term_begin(l, r, shard, kind != CRASH ? UNSURE : UNMARKED);
     l->folders_move = false;
     remember(l);
     if (r == &l->active && below(l, 3) == 0)
@@ -490,7 +493,7 @@ static void reboot(struct life *l, struct region *r)
     s->down = true;
     pass(l, 1);
     s->master ^= 1;
-    term_begin(l, r, shard, restored_mark_moved);
+    term_begin(l, r, shard, MOVED);
     remember(l);
 }
 
@@ -504,7 +507,7 @@ static void lose_data(struct life *l, struct region *r)
     s->down = true;
     pass(l, 2);
     *s = (struct shard){.master = s->master ^ 1};
-    term_begin(l, r, shard, restored_mark_unsure);
+    term_begin(l, r, shard, UNSURE);
     remember(l);
 }
 
@@ -540,7 +543,7 @@ static void take_over_and_remove(struct life *l)
     tell(l, r, "test takeover in shard", shard);
     archive_all(l, r);
     l->other = *r;
-    term_begin(l, &l->other, shard, restored_mark_unsure);
+    term_begin(l, &l->other, shard, UNSURE);
     l->now_ms++;
     append(l, &r->shards[shard], cause_mark(CAUSE_CLIENT), range, &(struct change){31, 1}); /* only a write shows that it has gone on */
     remember(l);
@@ -562,7 +565,7 @@ static void activate(struct life *l, struct region *r, const char *event)
     r->generation = (struct archive_generation){.number = r->generation.number + 1, .since_ms = l->now_ms};
     tell(l, r, event, site);
     for (unsigned i = 0; i < l->shard_count; i++)
-        term_begin(l, r, i, NULL); /* the change of the generation must be enough */
+        term_begin(l, r, i, UNMARKED); /* the change of the generation must be enough */
     remember(l);
 }
 
@@ -667,7 +670,7 @@ struct life *life_new(uint64_t seed, struct life_options options)
     for (unsigned range = 0; range < LIFE_RANGES && !options.group; range++)
         l->active.owner[range] = range % FIRST_SHARDS;
     for (unsigned i = 0; i < l->shard_count; i++)
-        term_begin(l, &l->active, i, NULL);
+        term_begin(l, &l->active, i, UNMARKED);
     back_up(l, &l->active);
     pass(l, 1);
     return l;
