@@ -56,14 +56,43 @@ bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, 
     return history != CATALOG_NONE;
 }
 
+/* How far each of two histories has the log of their last common ancestor. */
+struct forks {
+    lsn_t of_a, of_b;
+};
+
+static struct forks forks_of(const struct catalog *c, size_t a, size_t b)
+{
+    struct forks f = {UINT64_MAX, 0};
+
+    for (; a != CATALOG_NONE && !catalog_descends(c, b, a, &f.of_b); a = c->histories[a].parent)
+        if (c->histories[a].fork < f.of_a)
+            f.of_a = c->histories[a].fork;
+    return f;
+}
+
 lsn_t catalog_branch(const struct catalog *c, size_t a, size_t b)
 {
-    lsn_t of_a = UINT64_MAX, of_b = 0;
+    const struct forks f = forks_of(c, a, b);
 
-    for (; a != CATALOG_NONE && !catalog_descends(c, b, a, &of_b); a = c->histories[a].parent)
-        if (c->histories[a].fork < of_a)
-            of_a = c->histories[a].fork;
-    return of_a < of_b ? of_a : of_b;
+    return f.of_a < f.of_b ? f.of_a : f.of_b;
+}
+
+int catalog_compare_forks(const struct catalog *c, size_t a, size_t b)
+{
+    const struct forks f = forks_of(c, a, b);
+
+    return (f.of_a > f.of_b) - (f.of_a < f.of_b);
+}
+
+size_t catalog_first_move(const struct catalog *c, size_t own, size_t other)
+{
+    size_t found = CATALOG_NONE;
+
+    for (size_t i = own; i != CATALOG_NONE && !catalog_descends(c, other, i, &(lsn_t){0}); i = c->histories[i].parent)
+        if (restored_is_marked_moved(c->histories[i].replid))
+            found = i;
+    return found;
 }
 
 bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node)

@@ -32,7 +32,8 @@ struct catalog_history {
     msec_t superseded_ms; /* when another region became active (generations.h); 0: never */
     bool discarded;       /* it belongs to a promotion that the replaced region has survived (discarded.h) */
     size_t original;      /* if it belongs to a copy of a cluster: a history of the original (copies.h); CATALOG_NONE */
-    bool is_ambiguous;    /* it may be of the copy or of the original (copies.h) */
+    size_t side;          /* the same number for all histories of one such copy; 0: it is none */
+    bool is_ambiguous;    /* it may be of another side (copies.h) */
     /* What the archived frames around its fork show (inherited.h); 0: not known. */
     msec_t inherited_ms;                   /* it has its parent's writes from before this time */
     msec_t first_frame_ms;                 /* the time of its first own frame */
@@ -81,6 +82,7 @@ struct catalog_owner {
     msec_t started_ms, seen_ms;
     size_t first_history;
     size_t overlapping; /* a history that began while its old master lived on, so it was an owner of its own for a time; CATALOG_NONE */
+    size_t twin;        /* one of the two is a copy of the other, and the repository does not show which; CATALOG_NONE */
     /* Of CATALOG_SPLIT: */
     size_t from_history;   /* the one that it ran beside */
     lsn_t from_idle_until; /* up to this position, that one has taken no write since the split */
@@ -103,6 +105,7 @@ struct catalog {
     struct catalog_history *histories;
     struct catalog_owner *owners;
     size_t backup_count, run_count, history_count, owner_count;
+    size_t last_side; /* the greatest `side` of a history */
     char *log_damage; /* NULL: none. Otherwise why some runs are missing above */
     void *history_index;
 };
@@ -143,6 +146,12 @@ bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, 
 
 /* The last position that two related histories have in common. */
 lsn_t catalog_branch(const struct catalog *c, size_t a, size_t b);
+
+/* 1 if the line of `a` has left the last common ancestor at a later position than that of `b`, or never; -1 for the reverse; else 0. */
+int catalog_compare_forks(const struct catalog *c, size_t a, size_t b);
+
+/* The first history of a moved folder that `own` continues and `other` does not; CATALOG_NONE: there is none. */
+size_t catalog_first_move(const struct catalog *c, size_t own, size_t other);
 
 /* Whether the log of `history` continues that of this node of a backup. */
 bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node);

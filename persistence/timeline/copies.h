@@ -9,9 +9,11 @@
 
 #include "persistence/timeline/catalog.h"
 
+enum { COPIES_OVERLAP_MS_MIN = 3000 }; /* more than the clocks differ, and than an archiver needs to notice a failover */
+
 /*
- * Sets `original` of all histories. If the original's masters have the mark too, as after a reboot, the side that began later is the copy.
- * If the two sides began at the same time, or a backup contradicts the result, this sets `is_ambiguous`.
+ * Sets `original` and `side` of all histories. If two sides have begun with the mark at the same time, as when the original has been
+ * rebooted, or if a backup contradicts the result, this sets `is_ambiguous`.
  * order: those that a backup or the archive has seen, by their start.
  */
 void copies_find(struct catalog *c, const size_t *order, size_t count);
@@ -23,8 +25,11 @@ void copies_find(struct catalog *c, const size_t *order, size_t count);
  */
 bool copies_find_outdated(struct catalog *c, bool (*has_writes)(void *context, size_t history, lsn_t after), void *context);
 
-/* Likewise for a cluster or group without an archive, where the evidence is a backup that lacks writes of the one before it. */
-bool copies_find_by_backups(struct catalog *c);
+/* Moves a history and its successors to the side of a copy of `original`. Copies of it stay as they are. `first` may be CATALOG_NONE. */
+void copies_mark_line(struct catalog *c, size_t first, size_t original, size_t side);
+
+/* How long a master that still runs may stay unseen. */
+msec_t copies_patience_ms(const struct catalog_history *h);
 
 /*
  * Whether a later round of this master's archive could still show that a folder, which seems to have been moved by that time, is a copy.

@@ -17,6 +17,8 @@
 #include "base/alloc.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/copies.h"
+#include "persistence/timeline/copy_backups.h"
+#include "persistence/timeline/copy_sides.h"
 #include "persistence/timeline/discarded.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
@@ -42,7 +44,7 @@ static size_t group_of(struct grouping *g, size_t history)
 
 static bool may_join(const struct catalog_history *a, const struct catalog_history *b)
 {
-    return a->discarded == b->discarded && (a->original == CATALOG_NONE) == (b->original == CATALOG_NONE);
+    return a->discarded == b->discarded && a->side == b->side;
 }
 
 static void join(struct grouping *g, size_t a, size_t b)
@@ -374,7 +376,7 @@ static void owner_add(struct grouping *g, size_t first)
     struct catalog_owner *o = &c->owners[c->owner_count];
     size_t root = g->beside[first] != CATALOG_NONE || c->histories[first].discarded ? first : catalog_root_since_reset(c, first);
 
-    *o = (struct catalog_owner){.from = CATALOG_NONE, .overlapping = CATALOG_NONE, .from_history = g->beside[first]};
+    *o = (struct catalog_owner){.from = CATALOG_NONE, .overlapping = CATALOG_NONE, .twin = CATALOG_NONE, .from_history = g->beside[first]};
     o->first_history = first;
     o->started_ms = c->histories[first].started_ms;
     memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);
@@ -404,6 +406,21 @@ static void owner_name_by_group(struct catalog *c, struct catalog_owner *o)
     memcpy(o->id, o->group_id, CATALOG_OWNER_ID_BYTES);
 }
 
+/* If either of two owners may be the original, the id that they had in common names neither. */
+static void owner_find_twin(struct catalog *c, size_t copy)
+{
+    struct catalog_owner *o = &c->owners[copy];
+
+    if (o->origin == CATALOG_SPLIT && o->from == CATALOG_NONE) /* the original was first seen after its copy */
+        o->from = c->histories[o->from_history].owner;
+    if (o->origin != CATALOG_SPLIT || o->from == CATALOG_NONE || !copy_sides_is_undecided(c, c->histories[o->first_history].side))
+        return;
+    o->twin = o->from;
+    if (c->owners[o->from].twin == CATALOG_NONE)
+        memcpy(c->owners[o->from].id, c->histories[o->from_history].replid, CATALOG_OWNER_ID_BYTES);
+    c->owners[o->from].twin = copy;
+}
+
 static void owners_make(struct grouping *g, const size_t *order, size_t count)
 {
     struct catalog *c = g->c;
@@ -426,6 +443,8 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
         if (h->seen_ms > o->seen_ms)
             o->seen_ms = h->seen_ms;
     }
+    for (size_t i = 0; i < c->owner_count; i++)
+        owner_find_twin(c, i);
     generations_settle(c);
     for (struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
         if (b->damage == NULL) {
@@ -473,7 +492,7 @@ enum err owners_assign(struct catalog *c)
     copies_find(c, order, count);
     do /* a second promotion with the same number joins its real owner only when the first is out of the way */
         group_all(&g, order, count);
-    while (discarded_find(c) || copies_find_outdated(c, has_writes_after, &g) || copies_find_by_backups(c));
+    while (discarded_find(c) || copy_backups_find(c) || copies_find_outdated(c, has_writes_after, &g));
     free(g.group);
     free(g.beside);
     free(g.overlaps);

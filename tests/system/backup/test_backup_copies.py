@@ -1,13 +1,9 @@
 """A cluster or group that is started from copies of all machines, and shares the repository of its original."""
-import contextlib
-import shutil
-import time
-from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
-from harness.cluster import Cluster, cli
+from harness.cluster import Cluster
+from harness.copies import archive_for_a_while, copy_data, copy_folders, copy_of
 from harness.group import Group
 from harness.in_sync import wait_field
 from harness.one_shard import make_shard
@@ -15,48 +11,8 @@ from harness.powercut import boot_anew
 from harness.replicas import wait_caught_up
 from harness.restoring import everywhere, now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
-from harness.server import Server, must, temporary_folder, wait_until
+from harness.server import Server, must, temporary_folder
 from harness.snapshots import Repository, archived, archiving
-
-OVERLAP_S = 3  # persistence/timeline/copies.c
-
-
-def copy_data(node: Server, folder: str) -> str:
-    """Leaves out the configuration, which names the old folder."""
-    return shutil.copytree(node.folder, folder, ignore=shutil.ignore_patterns("node.conf"), dirs_exist_ok=True)
-
-
-def copy_folders(nodes: Sequence[Server], twins: Sequence[Server]) -> None:
-    """The nodes are stopped for that. The twins have other ports, and know only each other's."""
-    for node in nodes:
-        node.stop()
-    for node, twin in zip(nodes, twins):
-        copy_data(node, twin.folder)
-        text = Path(twin.folder, "nodes.conf").read_text()
-        for old, new in zip(nodes, twins):
-            text = text.replace(f":{old.port}@{old.port + 10000},", f":{new.port}@{new.port + 10000},")
-        Path(twin.folder, "nodes.conf").write_text(text)
-    for node in nodes:
-        node.start()
-
-
-@contextlib.contextmanager
-def copy_of(cluster: Cluster, repository: Repository, later: bool = False) -> Iterator[Cluster]:
-    copy = Cluster(len(cluster.nodes), create=False, **archiving(repository))
-    copy_folders(cluster.nodes, copy.nodes)
-    if later:
-        archived(*cluster.nodes)
-        archive_for_a_while(*cluster.nodes)
-    with copy:
-        cluster.wait_ok()
-        copy.wait_ok()
-        yield copy
-
-
-def archive_for_a_while(*nodes: Server) -> None:
-    until = time.monotonic() + OVERLAP_S
-    wait_until(lambda: time.monotonic() > until, 30, "the nodes have run for longer than a failover takes")
-    archived(*nodes)
 
 
 @test("a copy of a whole cluster is an owner of its own, and neither replaces nor prunes the original's backups")
@@ -168,57 +124,6 @@ def add_group_test(with_master: bool) -> None:
 
 add_group_test(True)
 add_group_test(False)
-
-
-def expect_apart_by_backups(repository: Repository, masters: Sequence[Server], copy_is_first: bool) -> None:
-    """masters: of the original and of the copy. Only one shard takes a write."""
-    for master, key in zip(masters, ("production", "staging")):
-        equal(cli("-c", "-p", master.port, "SET", key, 1).strip(), "OK")
-    for master in reversed(masters) if copy_is_first else masters:
-        repository.backup(master)
-    true("--owner" in refusal_of_latest(repository), "either may be the real one")
-    repository.run("prune", "--keep-last=1")
-    equal(sorted(restored_keys(repository, f"--owner={owner['id']}") for owner in owners(repository)), [[b"production"], [b"staging"]])
-
-
-@test("without an archive, the backups of a cluster's copy neither replace nor prune those of the original, also after its reboot")
-def cluster_without_archive() -> None:
-    for copy_is_first, reboots in ((False, False), (True, False), (False, True), (True, True)):
-        repository, copy = Repository(), Cluster(3, create=False)
-        with Cluster(3) as cluster:
-            repository.backup(cluster.nodes[0])
-            if reboots:
-                boot_anew(*cluster.nodes)
-            copy_folders(cluster.nodes, copy.nodes)
-            with copy:
-                cluster.wait_ok()
-                copy.wait_ok()
-                expect_apart_by_backups(repository, (cluster.nodes[0], copy.nodes[0]), copy_is_first)
-
-
-@test("without an archive, the backups of a group's copy neither replace nor prune those of the original")
-def group_without_archive() -> None:
-    for copy_is_first in (False, True):
-        repository = Repository()
-        with Group() as group, Group(start=False) as copy:
-            repository.backup(group.wait_healthy())
-            copy_folders(group.nodes, copy.nodes)
-            expect_apart_by_backups(repository, (group.master(), copy.start()), copy_is_first)
-
-
-@test("without an archive, a cluster stays one owner when one machine or all of them reboot")
-def reboots_without_archive() -> None:
-    repository = Repository()
-    with Cluster(3) as cluster:
-        for number, rebooted_nodes in enumerate(([], cluster.nodes, cluster.nodes[:1], cluster.nodes)):
-            boot_anew(*rebooted_nodes)
-            for node in rebooted_nodes:
-                node.restart(kill=True)
-            cluster.wait_ok()
-            everywhere(cluster.nodes, [("SET", f"key{number}", "1")])
-            repository.backup(cluster.nodes[0])
-            repository.run("prune", "--keep-last=2")
-    equal(restored_keys(repository), [b"key0", b"key1", b"key2", b"key3"])
 
 
 @test("a master begins a history after a reboot, so that the clone of its machine does not add to its archive")

@@ -184,11 +184,12 @@ static void json_owner(const struct catalog *c, size_t owner)
 {
     static const char *const origins[] = {"original", "restored", "split", "discarded"};
     const struct catalog_owner *o = &c->owners[owner];
+    const size_t from = o->twin != CATALOG_NONE ? o->twin : o->from;
     struct ranges ranges;
 
     printf("    {\"id\": \"%s\", \"cluster\": %s, \"origin\": \"%s\", \"from\": ", o->id, o->cluster ? "true" : "false",
-           origins[o->origin]);
-    json_string(o->from != CATALOG_NONE ? c->owners[o->from].id : NULL);
+           origins[o->twin != CATALOG_NONE ? CATALOG_SPLIT : o->origin]);
+    json_string(from != CATALOG_NONE ? c->owners[from].id : NULL);
     printf(", \"group_id\": ");
     json_string(o->group_id);
     printf(", \"address\": ");

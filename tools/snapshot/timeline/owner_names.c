@@ -13,11 +13,15 @@ const char *owners_describe(const struct catalog *c, size_t owner, char out[OWNE
 {
     static const char *const origins[] = {"", ", restored from ", ", split off from ", ", a discarded promotion of "};
     const struct catalog_owner *o = &c->owners[owner];
-    const char *from = o->from != CATALOG_NONE ? c->owners[o->from].id : "an earlier one";
+    const char *relation = origins[o->origin], *other = o->from != CATALOG_NONE ? c->owners[o->from].id : "an earlier one";
     const char *kind = o->group_id != NULL ? "group" : "server";
 
+    if (o->twin != CATALOG_NONE) {
+        relation = ", the copy or the original of ";
+        other = c->owners[o->twin].id;
+    }
     snprintf(out, OWNERS_TEXT_MAX, "%s %s%s%s%s", o->cluster ? "cluster" : kind, o->newest != NULL ? "at " : "without a backup",
-             o->newest != NULL ? o->newest->manifest.nodes[0].address : "", origins[o->origin], o->origin != CATALOG_ORIGINAL ? from : "");
+             o->newest != NULL ? o->newest->manifest.nodes[0].address : "", relation, relation[0] != '\0' ? other : "");
     return out;
 }
 

@@ -1,0 +1,137 @@
+"""A cluster or group and a copy of all its machines share a repository, and have no archive that would show both at work."""
+from collections.abc import Sequence
+
+from harness.cluster import Cluster, cli
+from harness.copies import copy_folders, keys_by_owner, run_for_a_while, write_keys
+from harness.group import Group
+from harness.powercut import PoweredServer, boot_anew
+from harness.regions import RegionCluster
+from harness.restoring import everywhere, owners, refusal_of_latest, restored_keys
+from harness.runner import equal, test, true
+from harness.server import Server, must
+from harness.snapshots import Repository
+
+
+def expect_apart_by_backups(repository: Repository, masters: Sequence[Server], copy_is_first: bool) -> None:
+    """masters: of the original and of the copy. Only one shard takes a write."""
+    for master, key in zip(masters, ("production", "staging")):
+        equal(cli("-c", "-p", master.port, "SET", key, 1).strip(), "OK")
+    for master in reversed(masters) if copy_is_first else masters:
+        repository.backup(master)
+    true("--owner" in refusal_of_latest(repository), "either may be the real one")
+    repository.run("prune", "--keep-last=1")
+    equal(keys_by_owner(repository), [[b"production"], [b"staging"]])
+
+
+@test("the backups of a cluster's copy neither replace nor prune those of the original, also after its reboot")
+def cluster_without_archive() -> None:
+    for copy_is_first, reboots in ((False, False), (True, False), (False, True), (True, True)):
+        repository, copy = Repository(), Cluster(3, create=False)
+        with Cluster(3) as cluster:
+            repository.backup(cluster.nodes[0])
+            if reboots:
+                boot_anew(*cluster.nodes)
+            copy_folders(cluster.nodes, copy.nodes)
+            with copy:
+                cluster.wait_ok()
+                copy.wait_ok()
+                expect_apart_by_backups(repository, (cluster.nodes[0], copy.nodes[0]), copy_is_first)
+
+
+@test("the backups of a group's copy neither replace nor prune those of the original")
+def group_without_archive() -> None:
+    for copy_is_first in (False, True):
+        repository = Repository()
+        with Group() as group, Group(start=False) as copy:
+            repository.backup(group.wait_healthy())
+            copy_folders(group.nodes, copy.nodes)
+            expect_apart_by_backups(repository, (group.master(), copy.start()), copy_is_first)
+
+
+@test("a cluster stays one owner when one machine or all of them reboot")
+def reboots_without_archive() -> None:
+    repository = Repository()
+    with Cluster(3) as cluster:
+        for number, rebooted_nodes in enumerate(([], cluster.nodes, cluster.nodes[:1], cluster.nodes)):
+            boot_anew(*rebooted_nodes)
+            for node in rebooted_nodes:
+                node.restart(kill=True)
+            cluster.wait_ok()
+            everywhere(cluster.nodes, [("SET", f"key{number}", "1")])
+            repository.backup(cluster.nodes[0])
+            repository.run("prune", "--keep-last=2")
+    equal(restored_keys(repository), [b"key0", b"key1", b"key2", b"key3"])
+
+
+@test("an original that takes no writes keeps its backups beside those of its copy")
+def quiet_original() -> None:
+    repository, copy = Repository(), Cluster(3, create=False)
+    with Cluster(3) as cluster:
+        common = write_keys(cluster, "common")
+        copy_folders(cluster.nodes, copy.nodes)
+        with copy:
+            cluster.wait_ok()
+            copy.wait_ok()
+            staging = write_keys(copy, "staging")
+            run_for_a_while()
+            repository.backup(cluster.nodes[0])
+            repository.backup(copy.nodes[0])
+    repository.run("prune", "--keep-last=1")
+    equal(keys_by_owner(repository), [common, common + staging])
+
+
+@test("the original keeps its id if some or all of its masters reboot after it has been copied")
+def reboot_after_copy() -> None:
+    for reboots in (1, 3):
+        repository, copy = Repository(), Cluster(3, create=False)
+        with Cluster(3) as cluster:
+            repository.backup(cluster.nodes[0])
+            original = owners(repository)[0]["id"]
+            copy_folders(cluster.nodes, copy.nodes)
+            cluster.wait_ok()
+            production = write_keys(cluster, "production")
+            boot_anew(*cluster.nodes[:reboots])
+            for node in cluster.nodes[:reboots]:
+                node.restart()
+            with copy:
+                cluster.wait_ok()
+                copy.wait_ok()
+                staging = write_keys(copy, "staging")
+                repository.backup(copy.nodes[0])
+                repository.backup(cluster.nodes[0])
+        equal(keys_by_owner(repository), [production, staging])
+        equal(restored_keys(repository, f"--owner={original}"), production)
+
+
+@test("the backups of a cluster are not those of a replaced region when its copy has switched over")
+def copy_switches_over() -> None:
+    repository, copy = Repository(), RegionCluster(1)
+    with RegionCluster(1) as regions:
+        copy_folders(regions.nodes, copy.nodes)
+        regions.settle()
+        try:
+            copy.start(copy.nodes)
+            copy.wait_caught_up()
+            must(copy.masters()[0], "SET", "staging", 1)
+            copy.switchover()
+            copy.settle()
+            must(regions.masters()[0], "SET", "production", 1)
+            for side in (regions, copy):
+                repository.backup(side.masters()[0])
+        finally:
+            copy.__exit__()
+    repository.run("prune", "--keep-last=1")
+    equal(keys_by_owner(repository), [[b"production"], [b"staging"]])
+
+
+@test("a power cut just after a backup does not make the server look like an old copy of itself")
+def power_cut_after_backup() -> None:
+    repository = Repository()
+    with PoweredServer(appendfsync="no") as server:
+        must(server, "SET", "before", 1)
+        repository.backup(server)
+        server.cut()
+        server.start()
+        must(server, "SET", "after", 1)
+        repository.backup(server)
+    equal(keys_by_owner(repository), [[b"after", b"before"]])

@@ -1,0 +1,122 @@
+"""Which shards form one cluster, and which cluster is the original, when copies of all machines archive into the same repository."""
+import contextlib
+
+from harness.cluster import Cluster
+from harness.copies import archive_for_a_while, copy_folders, copy_of, keys_by_owner, write_keys
+from harness.in_sync import field
+from harness.one_shard import make_shard
+from harness.powercut import boot_anew
+from harness.replicas import wait_caught_up
+from harness.restoring import owners, refusal_of_latest, restored_keys
+from harness.runner import equal, test, true
+from harness.server import must, wait_until
+from harness.snapshots import Repository, archived, archiving
+
+
+def first_backup(repository: Repository, cluster: Cluster) -> str:
+    """Returns the id of its owner."""
+    repository.backup(cluster.nodes[0])
+    archived(*cluster.nodes)
+    return str(owners(repository)[0]["id"])
+
+
+@test("two copies that start together are not mixed, and a backup tells them apart")
+def two_copies() -> None:
+    repository = Repository()
+    first, second = (Cluster(3, create=False, **archiving(repository)) for _ in range(2))
+    with Cluster(3, **archiving(repository)) as cluster:
+        first_backup(repository, cluster)
+        for copy in (first, second):
+            copy_folders(cluster.nodes, copy.nodes)
+        with contextlib.ExitStack() as stack:
+            for node in (first.nodes[0], *second.nodes, *first.nodes[1:]):
+                stack.enter_context(node)
+            sides = {"production": cluster, "qa": first, "staging": second}
+            for side in sides.values():
+                side.wait_ok()
+            keys = [write_keys(side, name) for name, side in sides.items()]
+            archive_for_a_while(*cluster.nodes, *first.nodes, *second.nodes)
+            for owner in owners(repository)[1:]:
+                refusal = refusal_of_latest(repository, "--until=latest", f"--owner={owner['id']}")
+                true("cannot be told apart" in refusal, refusal)
+            for side in sides.values():
+                repository.backup(side.nodes[0])
+            archived(*cluster.nodes, *first.nodes, *second.nodes)
+    repository.run("prune", "--keep-last=1")
+    equal(keys_by_owner(repository), keys)
+    equal(keys_by_owner(repository, "--until=latest"), keys)
+
+
+@test("a copy of a copy is an owner of its own")
+def copy_of_copy() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        first_backup(repository, cluster)
+        with copy_of(cluster, repository) as copy:
+            archive_for_a_while(*cluster.nodes, *copy.nodes)
+            repository.backup(copy.nodes[0])
+            with copy_of(copy, repository) as inner:
+                keys = [write_keys(cluster, "production"), write_keys(inner, "qa"), write_keys(copy, "staging")]
+                archive_for_a_while(*cluster.nodes, *copy.nodes, *inner.nodes)
+    equal(keys_by_owner(repository, "--until=latest"), keys)
+
+
+def boot_after_copy(writes_first: bool) -> tuple[Repository, str, list[list[bytes]]]:
+    """The copy starts while the original is down. Returns the original's first id, and the keys of the original and of the copy."""
+    repository = Repository()
+    copy = Cluster(3, create=False, **archiving(repository))
+    with Cluster(3, **archiving(repository)) as cluster:
+        original = first_backup(repository, cluster)
+        copy_folders(cluster.nodes, copy.nodes)
+        cluster.wait_ok()
+        earlier = write_keys(cluster, "earlier") if writes_first else []
+        for node in cluster.nodes:
+            node.stop()
+        with copy:
+            copy.wait_ok()
+            archive_for_a_while(*copy.nodes)
+            boot_anew(*cluster.nodes)
+            for node in cluster.nodes:
+                node.start()
+            cluster.wait_ok()
+            keys = [earlier + write_keys(cluster, "production"), write_keys(copy, "staging")]
+            archive_for_a_while(*cluster.nodes, *copy.nodes)
+    return repository, original, keys
+
+
+@test("a cluster keeps its id when it boots again after old copies were started during its outage")
+def outage() -> None:
+    repository, original, keys = boot_after_copy(writes_first=True)
+    equal(keys_by_owner(repository, "--until=latest"), keys)
+    equal(restored_keys(repository, "--until=latest", f"--owner={original}"), keys[0])
+
+
+@test("the old id names neither cluster if both have booted from the same state")
+def undecided() -> None:
+    repository, original, keys = boot_after_copy(writes_first=False)
+    equal(keys_by_owner(repository, "--until=latest"), keys)
+    refusal = refusal_of_latest(repository, f"--owner={original}")
+    true("names more than one" in refusal and refusal.count("the copy or the original of") == 2, refusal)
+    equal([owner["origin"] for owner in owners(repository)], ["split", "split"])
+
+
+@test("the copy of a replica is an owner of its own, even if it restarts before its promotion")
+def restarted_replica() -> None:
+    repository = Repository()
+    copy = Cluster(2, create=False, **archiving(repository))
+    with Cluster(2, create=False, **archiving(repository)) as cluster:
+        master, replica = cluster.nodes
+        make_shard(cluster, lambda node: None)
+        cluster.wait_ok()
+        repository.backup(master)
+        wait_caught_up(replica, master)
+        copy_folders(cluster.nodes, copy.nodes)
+        cluster.wait_ok()
+        with copy.nodes[1] as twin:
+            twin.restart()
+            must(twin, "CLUSTER", "FAILOVER", "TAKEOVER")
+            wait_until(lambda: copy.info(twin)["cluster_state"] == "ok" and field(twin, "role") == "master", 60, "the copy serves")
+            must(master, "SET", "production", 1)
+            must(twin, "SET", "staging", 1)
+            archive_for_a_while(master, twin)
+    equal(keys_by_owner(repository, "--until=latest"), [[b"production"], [b"staging"]])
