@@ -1,6 +1,6 @@
 /*
- * copy_sides.c - a backup proves that its shards belong together. Otherwise a shard joins the peers that began nearest to it in time, unless
- * they have a copy of that shard already.
+ * copy_sides.c - a backup proves that its shards belong together. Otherwise a shard joins the peers that began nearest to it in time,
+ * unless they have a copy of that shard already.
  */
 #include "persistence/timeline/copy_sides.h"
 
