@@ -321,12 +321,28 @@ static const char *all_is_well(const struct scene *scene, msec_t since)
     return text != NULL ? text : checker_difference(&scene->checker);
 }
 
+/* A replica that was late again and again is kept out on purpose (rule 9). This is the longest time that any still has to wait. */
+static msec_t backoff_left_ms(const struct scene *scene)
+{
+    msec_t longest_ms = 0;
+
+    for (const struct server *s = scene->servers; s < scene->servers + scene->layout.nodes; s++)
+        for (unsigned i = 0; i < scene->layout.nodes && s->p.view.leading; i++) {
+            msec_t left_ms = sync_backoff_until_us(&s->p.peers.backoff, &scene->servers[i].self) / 1000 - server_clock(s);
+
+            longest_ms = left_ms > longest_ms ? left_ms : longest_ms;
+        }
+    return longest_ms;
+}
+
 /* Returns how long it took. */
 static msec_t wait_for(struct scene *scene, const char *after, condition *holds)
 {
     msec_t since = world_now(scene->world), limit = since + SETTLE_TIMEOUTS * scene->node_timeout_ms + SETTLE_EXTRA_MS;
     const char *text;
 
+    if (holds == all_is_well)
+        limit += backoff_left_ms(scene);
     while (!scene->checker.failed && (text = holds(scene, since)) != NULL) {
         if (world_now(scene->world) > limit)
             checker_fail(&scene->checker, "%lld ms after %s: %s", (long long)(limit - since), after, text);
