@@ -65,9 +65,13 @@ def _() -> None:
     with own_disk(128) as folder, Server(folder=folder, disk_free_min="32mb", repl_timeout=3600,
                                          **{**SHORT_LOG, "repl_copy_hold_seconds": 3600}) as master:
         with stalled_standby(master, *FILES), master.connect() as c:
-            while offset(master) < os.statvfs(folder).f_bavail * os.statvfs(folder).f_frsize - (24 << 20):
-                c.must("SET", "key", bytes(1 << 17))
-            wait_until(lambda: log_start(master) > 1, 60, "the log is released")
+            def fill_and_look() -> bool:
+                """The store frees its temporary files in between, which makes room for more of the log."""
+                while offset(master) < os.statvfs(folder).f_bavail * os.statvfs(folder).f_frsize - (24 << 20) and log_start(master) == 1:
+                    c.must("SET", "key", bytes(1 << 17))
+                return log_start(master) > 1
+
+            wait_until(fill_and_look, 60, "the log is released")
             true("standby_copy_given_up" in log_of(master) and "log_space_low=1" not in log_of(master), master.log_tail())
 
 
