@@ -47,6 +47,15 @@ size_t catalog_history_add(struct catalog *c, const char *replid)
     return i;
 }
 
+size_t catalog_seen_ancestor(const struct catalog *c, const struct catalog_history *h)
+{
+    size_t ancestor = h->parent;
+
+    while (ancestor != CATALOG_NONE && c->histories[ancestor].seen_ms == 0)
+        ancestor = c->histories[ancestor].parent;
+    return ancestor;
+}
+
 bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end)
 {
     *end = UINT64_MAX;

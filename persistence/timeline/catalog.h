@@ -141,6 +141,9 @@ size_t catalog_root(const struct catalog *c, size_t history);
 /* Like catalog_root, but it does not go back beyond a CLUSTER RESET. */
 size_t catalog_root_since_reset(const struct catalog *c, size_t history);
 
+/* The nearest ancestor that a backup or the archive has seen; CATALOG_NONE: there is none. A master may be too brief for either. */
+size_t catalog_seen_ancestor(const struct catalog *c, const struct catalog_history *h);
+
 /* Whether `ancestor` is the history itself or one before it. *end: how far its log is that of `history`; UINT64_MAX for the same one. */
 bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end);
 

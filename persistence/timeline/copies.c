@@ -22,6 +22,16 @@ static bool is_elected_master(const struct catalog_history *h)
     return notes != NULL && (notes->group[0] != '\0' || (notes->node[0] != '\0' && notes->changes.count > 0));
 }
 
+static msec_t line_seen_ms(const struct catalog *c, size_t first)
+{
+    msec_t seen_ms = 0;
+
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].seen_ms > seen_ms && catalog_descends(c, i, first, &(lsn_t){0}))
+            seen_ms = c->histories[i].seen_ms;
+    return seen_ms;
+}
+
 /* A master that has stepped down without a failover has met one that had replaced it. */
 static bool has_given_way(const struct catalog *c, size_t history)
 {
@@ -30,17 +40,23 @@ static bool has_given_way(const struct catalog *c, size_t history)
     if (h->last_run == NULL || !h->last_run->notes.stepped_down)
         return false;
     for (const struct catalog_history *next = c->histories; next < c->histories + c->history_count; next++)
-        if (next->parent == history && next->started_ms + COPIES_OVERLAP_MS_MIN >= h->seen_ms)
+        if (next->started_ms + COPIES_OVERLAP_MS_MIN >= h->seen_ms && catalog_seen_ancestor(c, next) == history)
             return false;
     return true;
 }
 
 /* The archive of a master that may have been replaced does not advance. */
-static bool was_in_office(const struct catalog *c, size_t history)
+static bool has_served(const struct catalog_history *h)
+{
+    return h->seen_ms > h->started_ms || h->backed_up != 0;
+}
+
+/* The successor of a failover may not have archived yet. So a master has given way only to one that has outlived it for long enough. */
+static bool was_in_office_beside(const struct catalog *c, size_t history, size_t other)
 {
     const struct catalog_history *h = &c->histories[history];
 
-    return (h->seen_ms > h->started_ms || h->backed_up != 0) && !has_given_way(c, history);
+    return has_served(h) && !(has_given_way(c, history) && line_seen_ms(c, other) > h->seen_ms + COPIES_OVERLAP_MS_MIN);
 }
 
 static bool are_twins(const struct catalog *c, size_t one, size_t other)
@@ -49,7 +65,8 @@ static bool are_twins(const struct catalog *c, size_t one, size_t other)
 
     return a->started_ms + COPIES_OVERLAP_MS_MIN < b->seen_ms && b->started_ms + COPIES_OVERLAP_MS_MIN < a->seen_ms && a->side == b->side &&
            (is_elected_master(a) || is_elected_master(b)) && a->generation.number == b->generation.number &&
-           catalog_root_since_reset(c, one) == catalog_root_since_reset(c, other) && was_in_office(c, one) && was_in_office(c, other);
+           catalog_root_since_reset(c, one) == catalog_root_since_reset(c, other) && was_in_office_beside(c, one, other) &&
+           was_in_office_beside(c, other, one);
 }
 
 void copies_mark_line(struct catalog *c, size_t first, size_t original, size_t side)
@@ -69,16 +86,6 @@ msec_t copies_patience_ms(const struct catalog_history *h)
 }
 
 /* ---- The copy's other shards ---- */
-
-static msec_t line_seen_ms(const struct catalog *c, size_t first)
-{
-    msec_t seen_ms = 0;
-
-    for (size_t i = 0; i < c->history_count; i++)
-        if (c->histories[i].seen_ms > seen_ms && catalog_descends(c, i, first, &(lsn_t){0}))
-            seen_ms = c->histories[i].seen_ms;
-    return seen_ms;
-}
 
 /* After a reboot the original's masters have the mark too. The copy has that shard already then, or it has begun with the original. */
 static bool is_of_original(const struct catalog *c, size_t history, const struct catalog_history *copy)
@@ -277,7 +284,7 @@ static bool mark_if_outdated(const struct outdated *o, size_t history)
 
     if (!restored_is_marked_moved(moved->replid) && moved->group_id == NULL) /* a promoted replica may lag, except in a group */
         return false;
-    if (original == CATALOG_NONE || !was_in_office(c, history))
+    if (original == CATALOG_NONE || !has_served(moved) || has_given_way(c, history))
         return false;
     if (move_since(c, original, since_ms) != CATALOG_NONE) /* the original has just been rebooted itself */
         since_ms = c->histories[original].seen_ms + 1;

@@ -200,7 +200,7 @@ static bool has_writes_after(void *grouping, size_t history, lsn_t position)
 static bool has_later_successor(const struct catalog *c, size_t history)
 {
     for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++)
-        if (h->parent == history && h->wrote && h->started_ms >= c->histories[history].seen_ms)
+        if (h->wrote && h->started_ms >= c->histories[history].seen_ms && catalog_seen_ancestor(c, h) == history)
             return true;
     return false;
 }
