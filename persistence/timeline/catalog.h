@@ -21,6 +21,7 @@ struct catalog_history {
     char replid[HISTORY_ID_BYTES + 1];
     size_t parent; /* CATALOG_NONE: it has none, or none that is known */
     lsn_t fork;    /* the parent's log is this history's up to here */
+    bool ends_list; /* it is the last of a full list of ancestors, so it may have a parent that nobody names */
     size_t owner;  /* CATALOG_NONE: only its name is known */
     /* The first and the last time at which a backup or the archive saw it; 0: never. */
     msec_t started_ms, seen_ms;

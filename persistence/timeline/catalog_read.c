@@ -39,6 +39,7 @@ static size_t histories_add(struct catalog *c, const struct history *h, bool of_
         }
         child = parent;
     }
+    c->histories[child].ends_list |= h->ancestors_count == HISTORY_ANCESTORS_MAX;
     return own;
 }
 

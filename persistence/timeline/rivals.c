@@ -17,6 +17,15 @@ static bool has_outlived_start(const struct catalog *c, size_t owner, const stru
     return false;
 }
 
+/* A history names only its last ancestors. If the repository knows none of them, it may continue any owner that had ended by then. */
+static bool may_continue_unnamed(const struct catalog *c, const struct catalog_owner *earlier, const struct catalog_owner *later)
+{
+    const struct catalog_history *root = &c->histories[catalog_root_since_reset(c, later->first_history)];
+
+    return later->origin == CATALOG_ORIGINAL && later->cluster == earlier->cluster && root->ends_list && root->seen_ms == 0 &&
+           !restored_is_marked_reset(root->replid) && earlier->seen_ms <= later->started_ms;
+}
+
 /*
  * A restored copy is known to be a mere copy if the original was seen after its start; otherwise it may have replaced the original. Of two
  * that ran side by side after a promotion, either may be the real one, unless the promoted one has never been written to, or had become a
@@ -26,8 +35,10 @@ static bool is_rival(const struct catalog *c, size_t owner, const struct catalog
 {
     const bool by_time = u->position == UINT64_MAX;
 
-    if (other->from != owner || other->started_ms > u->time_ms)
+    if (other->started_ms > u->time_ms)
         return false;
+    if (other->from != owner)
+        return by_time && may_continue_unnamed(c, &c->owners[owner], other);
     if (other->origin == CATALOG_RESTORED)
         return by_time && !has_outlived_start(c, owner, other);
     return other->origin == CATALOG_SPLIT && other->wrote &&

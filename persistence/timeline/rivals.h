@@ -7,7 +7,7 @@
 #include "persistence/timeline/catalog.h"
 #include "persistence/timeline/until.h"
 
-/* An owner that had split off or been restored by that moment, and may be the real one. The operator must choose. CATALOG_NONE: none. */
+/* An owner that may have gone on from this one by that moment, and may be the real one. The operator must choose. CATALOG_NONE: none. */
 size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u);
 
 /*

@@ -113,7 +113,7 @@ enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
         return OK;
     if (rival != CATALOG_NONE) {
         owners_print_choices(c);
-        return err_set(ERR_INVALID, "two histories continue from that data, %s and %s: choose one with --owner", c->owners[owner].id,
+        return err_set(ERR_INVALID, "two histories may continue from that data, %s and %s: choose one with --owner", c->owners[owner].id,
                        c->owners[rival].id);
     }
     for (const struct catalog_owner *other = c->owners; other < c->owners + c->owner_count; other++)
