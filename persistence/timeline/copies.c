@@ -309,11 +309,13 @@ bool copies_find_outdated(struct catalog *c, bool (*has_writes)(void *context, s
 
 /* ---- Before that is known ---- */
 
+/* A promoted copy of a standby shows only when the active region has seen it in the repository, and has asked its real standby. */
 static bool has_archived_beside(const struct catalog_history *h, const struct catalog_history *other)
 {
     const msec_t both_ms = h->started_ms > other->started_ms ? h->started_ms : other->started_ms;
+    const msec_t needed_ms = generations_differ(h, other) ? CATALOG_SILENCE_MS_MAX : COPIES_OVERLAP_MS_MIN;
 
-    return h->last_run != NULL && h->last_run->run.reached_ms > both_ms + COPIES_OVERLAP_MS_MIN;
+    return h->last_run != NULL && h->last_run->run.reached_ms > both_ms + needed_ms;
 }
 
 /* A moved master that had ended before the other one began was not beside it. */
