@@ -47,7 +47,7 @@ static void manifest_print(const struct manifest *m)
 
 static enum err show(const char **words, size_t count)
 {
-    const struct plan_options o = {.name = count > 1 ? words[1] : "latest", .owner = owner_name};
+    const struct plan_options o = {.name = count > 1 ? words[1] : "latest", .owner = owner_name, .is_inspection = true};
     struct repository *r;
     struct plan plan;
     enum err e;
@@ -282,7 +282,7 @@ static void verify_restore(struct verify *v, const char *name, size_t owner)
     const struct catalog *c = v->catalog;
     const struct catalog_owner *of = owner != CATALOG_NONE ? &c->owners[owner] : NULL;
     const struct catalog_backup *latest = of != NULL ? sources_backup_before(c, owner, &(struct until){.wanted = false}, 0) : NULL;
-    struct plan_options o = {.name = name, .until = until_text, .owner = of != NULL ? of->id : owner_name};
+    struct plan_options o = {.name = name, .until = until_text, .owner = of != NULL ? of->id : owner_name, .is_inspection = true};
 
     if (latest != NULL && (latest->partial || latest->rival != CATALOG_NONE) && until_text == NULL) /* "latest" would ask for a choice */
         o.name = latest->name;

@@ -420,7 +420,7 @@ static enum err copy_check(const struct planning *p)
 {
     enum err e = originals_check(p->c, p->owner, &p->plan->until);
 
-    if (e != OK && !p->o->allow_incomplete)
+    if (e != OK && !p->o->allow_incomplete && !p->o->is_inspection)
         return err_context(e, "run the command again later, or add --allow-incomplete");
     if (e != OK)
         fprintf(stderr, "warning: %s\n", err_text());

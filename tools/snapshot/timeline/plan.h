@@ -25,6 +25,7 @@ struct plan_options {
     const struct link_options *target; /* the running node that is restored into; NULL: none */
     size_t node;                       /* 1 to N: only this master is restored; 0: all */
     bool added_masters, abandoned_moves, allow_incomplete;
+    bool is_inspection;          /* nobody will use the data, so it may be that of a copy (originals.h) */
     uint64_t ignored_generation; /* struct catalog_options */
 };
 
