@@ -65,7 +65,7 @@ struct catalog_backup {
     bool superseded; /* it is never the latest: it was taken in a region that had been replaced, or is outdated */
     /* Its data may be older than its time (stale.h). */
     bool may_lag;
-    bool outdated;      /* an earlier backup has newer data */
+    bool outdated;      /* an earlier backup has newer data, or a later master has gone on with such */
     msec_t replaced_ms; /* when the first of its shards had got another master; 0: none had */
     size_t rival;       /* an owner that had split off and taken writes, while this one had taken none; CATALOG_NONE */
 };

@@ -143,6 +143,35 @@ static bool has_newer_predecessor(const struct catalog *c, const struct catalog_
     return false;
 }
 
+static bool has_passed(const struct catalog *c, size_t other, const struct catalog_backup *b)
+{
+    const size_t own = b->histories[0];
+
+    return catalog_root(c, other) == catalog_root(c, own) && !generations_differ(&c->histories[own], &c->histories[other]) &&
+           catalog_first_move(c, own, other) != CATALOG_NONE && catalog_compare_forks(c, other, own) > 0 &&
+           is_idle_after(b, 0, catalog_branch(c, own, other));
+}
+
+/* The backup of a moved folder that has acknowledged nothing, while a later master has gone on with more of their common log. */
+static bool is_dead_end(const struct catalog *c, const struct catalog_backup *b)
+{
+    const size_t own = b->histories[0];
+    msec_t own_ms = 0, other_ms = 0;
+    lsn_t end;
+
+    if (b->manifest.count > 1 || c->histories[own].parent == CATALOG_NONE || !is_idle_after(b, 0, c->histories[own].fork))
+        return false;
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+
+        if (catalog_descends(c, i, own, &end))
+            own_ms = h->seen_ms > own_ms ? h->seen_ms : own_ms;
+        else if (h->owner == b->owner && h->seen_ms > other_ms && h->started_ms > b->manifest.time_ms && has_passed(c, i, b))
+            other_ms = h->seen_ms;
+    }
+    return other_ms > own_ms;
+}
+
 static bool is_archived_beyond(const struct catalog *c, const struct catalog_backup *b)
 {
     for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++)
@@ -183,6 +212,7 @@ static void judge(const struct catalog *c, const struct line *lines, struct cata
         if (replaced_ms != 0 || b->manifest.count == 1)
             b->outdated |= has_newer_predecessor(c, b, node, replaced_ms != 0);
     }
+    b->outdated |= is_dead_end(c, b);
     b->superseded = b->outdated;
     b->may_lag = b->outdated || b->replaced_ms != 0 || (is_of_one_replica && is_archived_beyond(c, b));
 }

@@ -123,7 +123,7 @@ static enum err backup_choose(struct planning *p)
     if (p->backup->damage != NULL)
         return err_set(ERR_CORRUPT, "backup %s is damaged: %s", p->backup->name, p->backup->damage);
     if (p->plan->until.wanted && p->backup->outdated)
-        return err_set(ERR_INVALID, "backup %s has older data than an earlier one: restore it without --until, or name another",
+        return err_set(ERR_INVALID, "backup %s has older data than its master had: restore it without --until, or name another",
                        p->backup->name);
     if (p->plan->until.wanted && (p->backup->superseded || generations_left_behind(c, p->backup, p->plan->until.time_ms)))
         return err_set(ERR_INVALID, "backup %s has writes of a region that was replaced: restore it without --until, or name another",
