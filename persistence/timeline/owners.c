@@ -359,14 +359,21 @@ static lsn_t idle_until(struct grouping *g, size_t earlier, size_t later)
 
 /*
  * Two owners are siblings if prune has deleted all that was seen of their common ancestor. The repository then no longer shows which of
- * them had its name, so the earlier one takes that of its own first history.
+ * them had its name, so the earlier one takes that of its own first history. If both have been moved since, either may be the copy.
  */
-static void rename_sibling(struct catalog *c, struct catalog_owner *earlier, size_t later)
+static void rename_sibling(struct catalog *c, struct catalog_owner *later)
 {
-    lsn_t end;
+    struct catalog_owner *earlier = &c->owners[later->from];
+    const size_t one = earlier->first_history, other = later->first_history;
 
-    if (!catalog_descends(c, later, earlier->first_history, &end) && catalog_root(c, later) == catalog_root(c, earlier->first_history))
-        memcpy(earlier->id, c->histories[earlier->first_history].replid, CATALOG_OWNER_ID_BYTES);
+    if (catalog_descends(c, other, one, &(lsn_t){0}) || catalog_root(c, other) != catalog_root(c, one))
+        return;
+    memcpy(earlier->id, c->histories[one].replid, CATALOG_OWNER_ID_BYTES);
+    if (c->histories[one].side == c->histories[other].side && catalog_first_move(c, one, other) != CATALOG_NONE &&
+        catalog_first_move(c, other, one) != CATALOG_NONE) {
+        later->twin = later->from;
+        earlier->twin = (size_t)(later - c->owners);
+    }
 }
 
 /* An owner is named after the history that it began with. */
@@ -388,7 +395,7 @@ static void owner_add(struct grouping *g, size_t first)
         o->from = c->histories[g->beside[first]].owner;
         o->from_idle_until = idle_until(g, g->beside[first], first);
         if (o->from != CATALOG_NONE)
-            rename_sibling(c, &c->owners[o->from], first);
+            rename_sibling(c, o);
     } else if (restored_is_marked(c->histories[root].replid)) {
         o->origin = CATALOG_RESTORED;
         o->from = owner_above(c, c->histories[root].parent);
