@@ -148,6 +148,35 @@ def rebooted() -> None:
     equal(restored_keys(repository, "--until=latest"), [b"after", b"before"])
 
 
+@test("a server that reboots more often than a history can name is not restored silently without its later writes")
+def many_reboots() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as server:
+        repository.backup(server)
+        archived(server)
+        for number in range(18):
+            boot_anew(server)
+            must(server.restart(**{"archive-repository": temporary_folder()}), "SET", f"key{number}", 1)
+        archived(server.restart(**archiving(repository)))
+        true("--owner" in refusal_of_latest(repository, "--until=latest"), "the first owner lacks the later writes")
+        repository.backup(server)
+    equal(len(restored_keys(repository, f"--owner={owners(repository)[1]['id']}")), 18)
+
+
+@test("verify --restore passes while a restore still waits for the original of a rebooted server")
+def verify_after_reboot() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as server:
+        repository.backup(server)
+        archived(server)
+        must(server, "CONFIG", "SET", "archive-interval", 900)
+        server.stop()
+        boot_anew(server)
+        repository.backup(server.start())
+        true("may be a copy" in refusal_of_latest(repository), "the original's next round is far away")
+        repository.run("verify", "--restore")
+
+
 @test("a cluster and its copy that both boot at the same time are not mixed in a restore")
 def both_rebooted() -> None:
     repository = Repository()

@@ -2,13 +2,13 @@
 from collections.abc import Sequence
 
 from harness.cluster import Cluster, cli
-from harness.copies import copy_folders, keys_by_owner, run_for_a_while, write_keys
+from harness.copies import copy_data, copy_folders, keys_by_owner, run_for_a_while, write_keys
 from harness.group import Group
 from harness.powercut import PoweredServer, boot_anew
 from harness.regions import RegionCluster
 from harness.restoring import everywhere, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
-from harness.server import Server, must
+from harness.server import Server, must, temporary_folder
 from harness.snapshots import Repository
 
 
@@ -135,3 +135,51 @@ def power_cut_after_backup() -> None:
         must(server, "SET", "after", 1)
         repository.backup(server)
     equal(keys_by_owner(repository), [[b"after", b"before"]])
+
+
+@test("a cluster stays one owner when its replaced region was backed up, its promoted one has rebooted, and it switches back")
+def back_after_disaster() -> None:
+    repository = Repository()
+    with RegionCluster(1) as r:
+        east, west = r.nodes
+        repository.backup(east)
+        r.wait_caught_up()
+        east.kill()
+        r.promote()
+        r.settle()
+        repository.backup(west)
+        boot_anew(east, west)
+        west.restart()
+        r.settle()
+        must(west, "SET", "promoted", 1)
+        west.stop()
+        r.exchange_roles()
+        east.start()
+        r.settle()
+        must(east, "SET", "lost", 1)
+        repository.backup(east)
+        r.exchange_roles()
+        west.start()
+        r.wait_caught_up()
+        r.switchover()
+        r.settle()
+        repository.backup(east)
+    equal(keys_by_owner(repository), [[b"promoted"]])
+
+
+@test("after prune, a rebooted server is not listed as split off from its copy")
+def pruned_siblings() -> None:
+    repository = Repository()
+    with Server() as server:
+        repository.backup(server)
+        server.stop()
+        with Server(folder=copy_data(server, temporary_folder())) as copy:
+            must(copy, "SET", "staging", 1)
+            repository.backup(copy)
+        must(server.start(), "SET", "production", 1)
+        repository.backup(server)
+        boot_anew(server)
+        repository.backup(server.restart())
+    repository.run("prune", "--keep-last=1")
+    equal(repository.run("list").count("the copy or the original of"), 2)
+    equal(keys_by_owner(repository), [[b"production"], [b"staging"]])

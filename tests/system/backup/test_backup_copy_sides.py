@@ -1,11 +1,14 @@
 """Which shards form one cluster, and which cluster is the original, when copies of all machines archive into the same repository."""
 import contextlib
+from typing import Any
 
 from harness.cluster import Cluster
-from harness.copies import archive_for_a_while, copy_folders, copy_of, keys_by_owner, write_keys
-from harness.in_sync import field
+from harness.copies import archive_for_a_while, copy_folders, copy_of, keys_by_owner, run_for_a_while, write_keys
+from harness.group import Group
+from harness.in_sync import ask, field
 from harness.one_shard import make_shard
 from harness.powercut import boot_anew
+from harness.regions import RegionCluster, RegionNode
 from harness.replicas import wait_caught_up
 from harness.restoring import owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
@@ -120,3 +123,69 @@ def restarted_replica() -> None:
             must(twin, "SET", "staging", 1)
             archive_for_a_while(master, twin)
     equal(keys_by_owner(repository, "--until=latest"), [[b"production"], [b"staging"]])
+
+
+@test("a copy that was switched off does not take its original's place when a master of the original archives nothing")
+def brief_master() -> None:
+    repository = Repository()
+    options: dict[str, Any] = archiving(repository)
+    with Group(**options) as group:
+        repository.backup(group.wait_healthy())
+        with Group(start=False, **options) as copy:
+            copy_folders(group.nodes, copy.nodes)
+            masters = group.wait_healthy(), copy.start()
+            must(masters[0], "SET", "production", 1)
+            must(masters[1], "SET", "staging", 1)
+            archive_for_a_while(*masters)
+            repository.backup(masters[1])
+        brief, last = group.replicas()
+        must(brief, "CONFIG", "SET", "archive-repository", "")
+        for successor in (brief, last):
+            group.fail_over(successor)
+            wait_until(lambda: masters[0].info("archive")["archive_restorable"] == "-1", 60, "the old master has ended its archive")
+            run_for_a_while()
+            equal(keys_by_owner(repository), [[], [b"staging"]])
+        archived(last)
+    equal(restored_keys(repository, "--until=latest", f"--owner={owners(repository)[0]['id']}"), [b"production"])
+
+
+@test("the promoted copy of a standby does not replace production while the real standby goes on")
+def promoted_copy_of_standby() -> None:
+    repository = Repository()
+    options: dict[str, Any] = archiving(repository)
+    with RegionCluster(shards=1, **options) as r:
+        twins = [RegionNode(node.region, **r.options) for node in r.nodes]
+        repository.backup(r.east[0])
+        r.wait_caught_up()
+        copy_folders(r.nodes, twins)
+        r.settle()
+        wait_until(lambda: r.east[0].info("archive")["archive_restorable"] == "1", 60, "production has checked the repository")
+        with twins[1] as copy:
+            wait_until(lambda: copy.tool("promote", copy.address, "--yes").returncode == 0, 60, "the copy is promoted", 0.5)
+            wait_until(lambda: ask(copy, "SET", "staging", 1) == "OK", 60, "the copy takes a write")
+            must(r.east[0], "SET", "production", 1)
+            archived(copy)
+            equal(restored_keys(repository, "--until=latest"), [b"production"])
+
+
+@test("the backup of a master's idle clone does not become the latest when that master fails just afterwards")
+def idle_clone() -> None:
+    repository = Repository()
+    options: dict[str, Any] = archiving(repository)
+    with Group(**options) as group, Group(start=False) as copy:
+        own = repository.backup(group.wait_healthy()).split(":")[0]
+        copy_folders(group.nodes, copy.nodes)
+        master = group.wait_healthy()
+        must(master, "SET", "production", 1)
+        clone = copy.nodes[group.nodes.index(master)].start()
+        archived(master)
+        for replica in group.others(master):        # so that the master's last round is before the backup, and the failover after it
+            replica.pause()
+        master.kill()
+        repository.backup(clone, "--one-node", "--allow-uncommitted")
+        for replica in group.others(master):
+            replica.resume()
+        archived(group.master(group.others(master)))
+    equal(restored_keys(repository, "--until=latest", f"--owner={owners(repository)[0]['id']}"), [b"production"])
+    repository.run("prune", "--keep-last=1")
+    true(own in repository.names(), "the original's backup is kept")
