@@ -80,7 +80,7 @@ static void judge_own(const struct catalog *c, const char *replid, struct result
     else
         e = ranges_check_present(c, h->owner, &r->settled);
     r->restorable = e == OK ? RESTORABLE_YES : RESTORABLE_NO;
-    r->settled &= e == OK;
+    r->settled &= e == OK && !(c->awaits_run && h->generation.number != 0); /* that run may be of a promotion */
     r->is_gap = e != OK && !r->is_replaced && c->owners[h->owner].newest != NULL;
     snprintf(r->problem, sizeof r->problem, "%s", e == OK ? "" : err_text());
 }
