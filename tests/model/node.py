@@ -174,9 +174,17 @@ class Node:
         self.through, self.through_slot = None, -1
         self.commit([effect], landed=True)
 
+    def resolve_blind(self, place: Place, o: Object) -> None:
+        """Before any record replaces one that replay has not read, the rows of that one become garbage."""
+        if o.blind and not self.broken("blind"):
+            record = self.family(place[0]).get((place[1], "key", place[2]))
+            if isinstance(record, Record) and record.id:
+                o.stale.append(record.id)
+
     def write_record(self, place: Place) -> None:
         o = self.objects[place]
         assert o.value
+        self.resolve_blind(place, o)
         batch: Batch = {(place[1], "garbage", i): 1 for i in o.stale}
         batch.update({(place[1], "field", o.id, name): text for name, text in o.value.fields if name not in o.stored})
         batch[(place[1], "key", place[2])] = Record(o.value._replace(fields=()), o.last_change, o.id)
@@ -219,10 +227,7 @@ class Node:
             o = self.objects.get((uid, slot, name))
             if o is None or not o.changed:
                 continue
-            if o.blind and not self.broken("blind"):
-                record = self.family(uid).get((slot, "key", name))
-                if isinstance(record, Record) and record.id:
-                    o.stale.append(record.id)
+            self.resolve_blind((uid, slot, name), o)
             self.rows.update({(slot, "garbage", i): 1 for i in o.stale})
             self.garbage |= {(uid, slot, i) for i in o.stale}
             fields = dict(o.value.fields) if o.value and o.id else {}
