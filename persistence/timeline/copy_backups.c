@@ -57,31 +57,21 @@ static bool began_before(const struct catalog_history *move, msec_t time_ms)
     return moved_ms != 0 && moved_ms < time_ms;
 }
 
-/* The earliest known time at which the line of a history had left a generation. */
-static msec_t left_ms(const struct catalog *c, size_t history, uint64_t number)
-{
-    msec_t since_ms = INT64_MAX;
-
-    for (size_t i = history; i != CATALOG_NONE; i = c->histories[i].parent)
-        if (c->histories[i].generation.number > number && c->histories[i].generation.since_ms < since_ms)
-            since_ms = c->histories[i].generation.since_ms;
-    return since_ms;
-}
-
 /*
  * generations.h decides between the regions of one cluster. But a promoted region is not the other side's standby if it continues the log
- * of a moved master from before the first promotion, which that side lacks. The mark of the promoted node's own move has no log.
+ * of a master that was moved just where the two sides parted. The mark of the promoted node's own move has no log, and a later reboot
+ * follows the history of the promotion.
  */
 static bool is_comparable(const struct catalog *c, size_t own, size_t move, size_t other)
 {
-    const uint64_t number = c->histories[other].generation.number;
-    const struct catalog_history *moved = &c->histories[move];
+    const struct archive_generation *generation = &c->histories[own].generation;
     lsn_t end = 0;
 
-    if (c->histories[own].generation.number <= number)
-        return c->histories[own].generation.number == number;
-    return moved->generation.number <= number && began_before(moved, left_ms(c, own, number)) && catalog_descends(c, own, move, &end) &&
-           end > moved->fork;
+    if (generation->number <= c->histories[other].generation.number)
+        return generation->number == c->histories[other].generation.number;
+    if (c->histories[move].parent == CATALOG_NONE || !catalog_descends(c, other, c->histories[move].parent, &end))
+        return false;
+    return began_before(&c->histories[move], generation->since_ms) && catalog_descends(c, own, move, &end) && end > c->histories[move].fork;
 }
 
 static void weigh(const struct catalog *c, const struct sighting *own, const struct sighting *other, struct evidence *e)

@@ -165,6 +165,8 @@ def back_after_disaster() -> None:
         r.settle()
         repository.backup(east)
     equal(keys_by_owner(repository), [[b"promoted"]])
+    repository.run("prune", "--keep-last=1")
+    equal(keys_by_owner(repository), [[b"promoted"]])
 
 
 @test("after prune, a rebooted server is not listed as split off from its copy")
