@@ -158,7 +158,9 @@ def many_reboots() -> None:
             boot_anew(server)
             must(server.restart(**{"archive-repository": temporary_folder()}), "SET", f"key{number}", 1)
         archived(server.restart(**archiving(repository)))
-        true("--owner" in refusal_of_latest(repository, "--until=latest"), "the first owner lacks the later writes")
+        for options in ([], [f"--owner={server.address}"]):
+            true("may have gone on" in refusal_of_latest(repository, "--until=latest", *options), "the first owner lacks the later writes")
+        equal(restored_keys(repository, "--until=latest", "--allow-incomplete"), [])
         repository.backup(server)
     equal(len(restored_keys(repository, f"--owner={owners(repository)[1]['id']}")), 18)
 

@@ -109,6 +109,15 @@ enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
     const struct catalog *c = q->catalog;
     const size_t rival = rivals_find(c, owner, q->until);
 
+    if (rival != CATALOG_NONE && c->owners[rival].from != owner && c->owners[rival].newest == NULL) { /* there is no choice to make */
+        if (!q->options->allow_incomplete)
+            return err_set(ERR_INVALID,
+                           "%s may have gone on as %s, which has no backup: back that one up, or add --allow-incomplete for the "
+                           "earlier data",
+                           c->owners[owner].id, c->owners[rival].id);
+        fprintf(stderr, "warning: %s may have gone on as %s, whose writes are not restored\n", c->owners[owner].id, c->owners[rival].id);
+        return OK;
+    }
     if (q->options->owner != NULL)
         return OK;
     if (rival != CATALOG_NONE) {
