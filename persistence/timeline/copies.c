@@ -225,6 +225,16 @@ static size_t moved_from(const struct catalog *c, size_t history)
     return move != CATALOG_NONE && c->histories[move].fork == branch ? before : CATALOG_NONE;
 }
 
+/* The original may have failed before its next round. Only the fork of its successor then shows how far it had come. */
+static bool has_split_off_later(const struct catalog *c, size_t history, size_t moved)
+{
+    const size_t owner = c->histories[history].owner;
+
+    return owner != CATALOG_NONE && c->owners[owner].first_history == history && c->owners[owner].origin == CATALOG_SPLIT &&
+           c->owners[owner].from_history == moved && c->histories[history].side == c->histories[moved].side &&
+           !catalog_descends(c, history, moved, &(lsn_t){0}) && catalog_compare_forks(c, history, moved) > 0;
+}
+
 /*
  * Whether the original, or a master that took over from it, had gone on from where the folder was copied. A promoted region does not
  * count here (generations.h).
@@ -240,6 +250,8 @@ static bool lacks_writes(const struct outdated *o, size_t moved, size_t original
 
         if (i != original && h->owner == c->histories[moved].owner && h->wrote && h->started_ms < c->histories[moved].started_ms &&
             !generations_differ(&c->histories[moved], h) && catalog_descends(c, i, original, &end) && end >= branch)
+            return true;
+        if (has_split_off_later(c, i, moved))
             return true;
     }
     return o->has_writes(o->context, original, branch);
