@@ -120,20 +120,6 @@ static enum err read_one(struct vfs *vfs, const char *dir, const char *name, str
     return e == OK ? OK : err_context(e, "%s", dir);
 }
 
-enum err archive_runs_sum(struct vfs *vfs, const char *dir, uint64_t *out)
-{
-    struct names found = {.count = 0};
-    const enum err e = vfs->list(vfs->context, dir, name_take, &found);
-
-    if (e == OK) {
-        *out = 0;
-        for (size_t i = 0; i < found.count; i++)
-            *out += hash_sum(slice_str(found.names[i]));
-    }
-    free(found.names);
-    return e;
-}
-
 enum err archive_runs(struct vfs *vfs, const char *dir, struct archive_run **out, size_t *count)
 {
     struct names found = {.count = 0};

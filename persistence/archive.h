@@ -36,9 +36,6 @@ void archive_path(const struct archive_run *r, const char *dir, char out[VFS_PAT
 /* All runs, the oldest first; the caller frees them. None is fine, a damaged one ERR_CORRUPT. */
 enum err archive_runs(struct vfs *vfs, const char *dir, struct archive_run **out, size_t *count) WARN_UNUSED;
 
-/* A checksum of the names of all runs, for which no file is read. */
-enum err archive_runs_sum(struct vfs *vfs, const char *dir, uint64_t *out) WARN_UNUSED;
-
 /* Makes the folder of a run that begins. */
 enum err archive_begin(struct vfs *vfs, const char *dir, const struct archive_run *r, const struct history *h) WARN_UNUSED;
 

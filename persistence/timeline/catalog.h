@@ -107,7 +107,6 @@ struct catalog {
     struct catalog_owner *owners;
     size_t backup_count, run_count, history_count, owner_count;
     size_t last_side; /* the greatest `side` of a history */
-    bool awaits_run;  /* a run is left out above, because its first round has not ended */
     char *log_damage; /* NULL: none. Otherwise why some runs are missing above */
     void *history_index;
 };

@@ -185,10 +185,8 @@ static void runs_read(struct catalog *c)
     }
     c->runs = xcalloc(count + 1, sizeof *c->runs);
     for (size_t i = 0; i < count; i++) {
-        if (runs[i].reached == runs[i].begun && runs[i].reached_ms == runs[i].begun_ms) {
-            c->awaits_run = true;
+        if (runs[i].reached == runs[i].begun && runs[i].reached_ms == runs[i].begun_ms) /* its first round has not ended */
             continue;
-        }
         c->runs[c->run_count].run = runs[i];
         if (run_read(c, &c->runs[c->run_count]) == OK)
             c->run_count++;

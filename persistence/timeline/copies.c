@@ -46,17 +46,20 @@ static bool has_given_way(const struct catalog *c, size_t history)
 }
 
 /* The archive of a master that may have been replaced does not advance. */
-static bool has_served(const struct catalog_history *h)
+bool copies_has_served(const struct catalog_history *h)
 {
     return h->seen_ms > h->started_ms || h->backed_up != 0;
 }
 
 /* The successor of a failover may not have archived yet. So a master has given way only to one that has outlived it for long enough. */
+bool copies_gave_way_to(const struct catalog *c, size_t history, size_t other)
+{
+    return has_given_way(c, history) && line_seen_ms(c, other) > c->histories[history].seen_ms + COPIES_OVERLAP_MS_MIN;
+}
+
 static bool was_in_office_beside(const struct catalog *c, size_t history, size_t other)
 {
-    const struct catalog_history *h = &c->histories[history];
-
-    return has_served(h) && !(has_given_way(c, history) && line_seen_ms(c, other) > h->seen_ms + COPIES_OVERLAP_MS_MIN);
+    return copies_has_served(&c->histories[history]) && !copies_gave_way_to(c, history, other);
 }
 
 static bool are_twins(const struct catalog *c, size_t one, size_t other)
@@ -296,7 +299,7 @@ static bool mark_if_outdated(const struct outdated *o, size_t history)
 
     if (!restored_is_marked_moved(moved->replid) && moved->group_id == NULL) /* a promoted replica may lag, except in a group */
         return false;
-    if (original == CATALOG_NONE || !has_served(moved) || has_given_way(c, history))
+    if (original == CATALOG_NONE || !copies_has_served(moved) || has_given_way(c, history))
         return false;
     if (move_since(c, original, since_ms) != CATALOG_NONE) /* the original has just been rebooted itself */
         since_ms = c->histories[original].seen_ms + 1;
@@ -321,13 +324,11 @@ bool copies_find_outdated(struct catalog *c, bool (*has_writes)(void *context, s
 
 /* ---- Before that is known ---- */
 
-/* A promoted copy of a standby shows only when the active region has seen it in the repository, and has asked its real standby. */
 static bool has_archived_beside(const struct catalog_history *h, const struct catalog_history *other)
 {
     const msec_t both_ms = h->started_ms > other->started_ms ? h->started_ms : other->started_ms;
-    const msec_t needed_ms = generations_differ(h, other) ? CATALOG_SILENCE_MS_MAX : COPIES_OVERLAP_MS_MIN;
 
-    return h->last_run != NULL && h->last_run->run.reached_ms > both_ms + needed_ms;
+    return h->last_run != NULL && h->last_run->run.reached_ms > both_ms + COPIES_OVERLAP_MS_MIN;
 }
 
 /* A moved master that had ended before the other one began was not beside it. */

@@ -25,6 +25,12 @@ void copies_find(struct catalog *c, const size_t *order, size_t count);
  */
 bool copies_find_outdated(struct catalog *c, bool (*has_writes)(void *context, size_t history, lsn_t after), void *context);
 
+/* Whether a master has stepped down without a failover, and the line of the other one has clearly outlived it. */
+bool copies_gave_way_to(const struct catalog *c, size_t history, size_t other);
+
+/* Whether the archive or a backup shows that a history had a master in office. */
+bool copies_has_served(const struct catalog_history *h);
+
 /* Moves a history and its successors to the side of a copy of `original`. Copies of it stay as they are. `first` may be CATALOG_NONE. */
 void copies_mark_line(struct catalog *c, size_t first, size_t original, size_t side);
 

@@ -10,7 +10,8 @@
  *     backup, as after SYNCSET RESET on an outdated copy.
  * (5) Two regions are one owner, even if both were active for a while. generations.h decides which of them counts. Only a discarded
  *     promotion is kept apart (discarded.h).
- * (6) So is a copy of a whole cluster or group that runs beside the original, or lacks its writes (copies.h).
+ * (6) So is a copy of a whole cluster or group that runs beside the original, or lacks its writes (copies.h), and a promoted copy of
+ *     its standby (copy_promoted.h).
  */
 #include "persistence/timeline/owners.h"
 
@@ -18,6 +19,7 @@
 #include "persistence/restored.h"
 #include "persistence/timeline/copies.h"
 #include "persistence/timeline/copy_backups.h"
+#include "persistence/timeline/copy_promoted.h"
 #include "persistence/timeline/copy_sides.h"
 #include "persistence/timeline/discarded.h"
 #include "persistence/timeline/generations.h"
@@ -499,7 +501,7 @@ enum err owners_assign(struct catalog *c)
     copies_find(c, order, count);
     do /* a second promotion with the same number joins its real owner only when the first is out of the way */
         group_all(&g, order, count);
-    while (discarded_find(c) || copy_backups_find(c) || copies_find_outdated(c, has_writes_after, &g));
+    while (discarded_find(c) || copy_promoted_find(c) || copy_backups_find(c) || copies_find_outdated(c, has_writes_after, &g));
     free(g.group);
     free(g.beside);
     free(g.overlaps);

@@ -2,8 +2,7 @@
  * archive_audit.c - an audit reads the metadata of all shards, so a master runs one only when it has a reason.
  *
  * The reasons are news in its own run, and a bad result, which is checked again at growing intervals and after each backup. One master of
- * a cluster also audits periodically, for the sake of what happens to the repository and to the other masters. With a standby
- * region, it also audits when the list of runs changes, because a new one may be of a promoted copy of that region.
+ * a cluster also audits periodically, for the sake of what happens to the repository and to the other masters.
  */
 #include "server/snapshot/archive_audit.h"
 
@@ -23,7 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { LOOK_MS = 1000, RETRY_FIRST_MS = 2000, LIST_MS = 10000, PERIOD_MS = 15 * 60 * 1000, RECENT_BACKUPS = 4 };
+enum { LOOK_MS = 1000, RETRY_FIRST_MS = 2000, PERIOD_MS = 15 * 60 * 1000, RECENT_BACKUPS = 4 };
 enum { PAUSE_FACTOR = 20 }; /* the thread works for at most this fraction of the time */
 
 enum restorable { RESTORABLE_UNKNOWN = -1, RESTORABLE_NO, RESTORABLE_YES }; /* as INFO shows it */
@@ -44,9 +43,6 @@ struct archive_audit {
     struct archive_place place;
     msec_t ended_ms, retry_ms;
     uint64_t standby_returns;
-    bool has_place; /* the last audit has read the repository */
-    msec_t listed_ms;
-    uint64_t runs_sum; /* of their names at that time */
     /* Under lock */
     pthread_mutex_t lock;
     bool archives, has_news;
@@ -80,7 +76,7 @@ static void judge_own(const struct catalog *c, const char *replid, struct result
     else
         e = ranges_check_present(c, h->owner, &r->settled);
     r->restorable = e == OK ? RESTORABLE_YES : RESTORABLE_NO;
-    r->settled &= e == OK && !(c->awaits_run && h->generation.number != 0); /* that run may be of a promotion */
+    r->settled &= e == OK;
     r->is_gap = e != OK && !r->is_replaced && c->owners[h->owner].newest != NULL;
     snprintf(r->problem, sizeof r->problem, "%s", e == OK ? "" : err_text());
 }
@@ -131,21 +127,6 @@ static msec_t newest_backup_ms(const struct archive_audit *a)
     return repl_backup_times_get(node_replication(a->node), BACKUP_SAVED);
 }
 
-/* This costs one listing. If the last audit could not read the repository, it is repeated anyway. */
-static bool have_runs_changed(struct archive_audit *a)
-{
-    const uint64_t known_sum = a->runs_sum;
-    bool archives;
-
-    pthread_mutex_lock(&a->lock);
-    archives = a->archives;
-    pthread_mutex_unlock(&a->lock);
-    if (!archives || !a->has_place || clock_steady_ms() - a->listed_ms < LIST_MS)
-        return false;
-    a->listed_ms = clock_steady_ms();
-    return archive_runs_sum(a->place.vfs, a->place.dir, &a->runs_sum) == OK && a->runs_sum != known_sum;
-}
-
 /* Under lock. */
 static bool is_due(const struct archive_audit *a, msec_t backup_ms, bool is_first_master)
 {
@@ -184,12 +165,11 @@ static msec_t look(struct archive_audit *a)
     const bool is_first_master = slot_record_is_first_master(record);
     const uint64_t standby_returns = slot_record_standby_returns(record);
     const msec_t began_ms = clock_steady_ms();
-    const bool has_new_run = is_first_master && slot_record_reaches_standby(record) && have_runs_changed(a);
     struct result r = {.backup_ms = newest_backup_ms(a)};
     uint64_t era;
 
     pthread_mutex_lock(&a->lock);
-    a->has_news |= has_new_run || (is_first_master && standby_returns != a->standby_returns);
+    a->has_news |= is_first_master && standby_returns != a->standby_returns;
     a->standby_returns = standby_returns;
     if (!is_due(a, r.backup_ms, is_first_master)) {
         pthread_mutex_unlock(&a->lock);
@@ -200,7 +180,6 @@ static msec_t look(struct archive_audit *a)
     era = a->era;
     pthread_mutex_unlock(&a->lock);
     audit(a, &r);
-    a->has_place = r.restorable != RESTORABLE_UNKNOWN;
     if (r.is_replaced)
         slot_record_dispute(record);
     a->ended_ms = clock_steady_ms();

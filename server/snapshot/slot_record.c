@@ -292,16 +292,6 @@ void slot_record_standby(struct slot_record *r, unsigned nodes, msec_t silence_m
     pthread_mutex_unlock(&r->lock);
 }
 
-bool slot_record_reaches_standby(struct slot_record *r)
-{
-    bool reaches;
-
-    pthread_mutex_lock(&r->lock);
-    reaches = r->has_standby && r->standby_is_reached;
-    pthread_mutex_unlock(&r->lock);
-    return reaches;
-}
-
 uint64_t slot_record_standby_returns(struct slot_record *r)
 {
     uint64_t returns;

@@ -28,9 +28,6 @@ struct archive_generation slot_record_generation(struct slot_record *r);
 /* Reports the standby region at each tick, after slot_record_contact. silence_ms: report_standby_silence_ms. */
 void slot_record_standby(struct slot_record *r, unsigned nodes, msec_t silence_ms);
 
-/* Whether there is a standby region, and all its nodes answer. */
-bool slot_record_reaches_standby(struct slot_record *r);
-
 /* How often the whole standby has come into reach. It may have been promoted and rolled back in between. */
 uint64_t slot_record_standby_returns(struct slot_record *r);
 

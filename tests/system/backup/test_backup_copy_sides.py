@@ -3,16 +3,16 @@ import contextlib
 from typing import Any
 
 from harness.cluster import Cluster
-from harness.copies import archive_for_a_while, copy_folders, copy_of, keys_by_owner, run_for_a_while, write_keys
+from harness.copies import archive_for_a_while, copy_data, copy_folders, copy_of, keys_by_owner, run_for_a_while, write_keys
 from harness.group import Group
 from harness.in_sync import ask, field
 from harness.one_shard import make_shard
 from harness.powercut import boot_anew
 from harness.regions import RegionCluster, RegionNode
 from harness.replicas import wait_caught_up
-from harness.restoring import owners, refusal_of_latest, restored_keys
+from harness.restoring import now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
-from harness.server import must, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
 
 
@@ -159,13 +159,26 @@ def promoted_copy_of_standby() -> None:
         r.wait_caught_up()
         copy_folders(r.nodes, twins)
         r.settle()
-        wait_until(lambda: r.east[0].info("archive")["archive_restorable"] == "1", 60, "production has checked the repository")
         with twins[1] as copy:
             wait_until(lambda: copy.tool("promote", copy.address, "--yes").returncode == 0, 60, "the copy is promoted", 0.5)
             wait_until(lambda: ask(copy, "SET", "staging", 1) == "OK", 60, "the copy takes a write")
             must(r.east[0], "SET", "production", 1)
+            r.wait_caught_up()
+            r.west[0].kill()
+            repository.backup(copy)
             archived(copy)
-            equal(restored_keys(repository, "--until=latest"), [b"production"])
+        own, production = repository.names()[0], f"--owner={owners(repository)[0]['id']}"
+        true("--owner" in refusal_of_latest(repository), "either may be the real one")
+        r.start(r.west)
+        r.wait_caught_up()
+        r.switchover()
+        r.settle()
+        must(r.west[0], "SET", "switched", 1)
+        moment = now()
+        wait_until(lambda: r.west[0].info("archive")["archive_restorable"] == "1", 60, "the new master has archived")
+        equal(restored_keys(repository, f"--until={moment}", production), [b"production", b"switched"])
+    repository.run("prune", "--keep-last=1")
+    true(own in repository.names(), "production's backup is kept")
 
 
 @test("the backup of a master's idle clone does not become the latest when that master fails just afterwards")
@@ -189,3 +202,51 @@ def idle_clone() -> None:
     equal(restored_keys(repository, "--until=latest", f"--owner={owners(repository)[0]['id']}"), [b"production"])
     repository.run("prune", "--keep-last=1")
     true(own in repository.names(), "the original's backup is kept")
+
+
+@test("a server keeps its id and its backups if it loses power after its copy's backup, and before its own next round")
+def fails_before_round() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as server:
+        repository.backup(server)
+        archived(server)
+        own, production = repository.names()[0], f"--owner={owners(repository)[0]['id']}"
+        server.restart(**{"archive-repository": ""}).stop()
+        with Server(folder=copy_data(server, temporary_folder())) as copy:
+            must(server.start(), "SET", "production", 1)
+            must(copy, "SET", "staging", 1)
+            repository.backup(copy)
+        boot_anew(server)
+        archived(server.restart(kill=True, **archiving(repository)))
+    equal(restored_keys(repository, "--until=latest", production), [b"production"])
+    repository.run("prune", "--keep-last=1")
+    true(own in repository.names(), "the original's backup is kept")
+
+
+@test("a standby that was rebooted before its promotion is a second owner only until the old region has stepped down")
+def rebooted_standby() -> None:
+    repository = Repository()
+    options: dict[str, Any] = archiving(repository)
+    with RegionCluster(shards=1, **options) as r:
+        east, west = r.nodes
+        repository.backup(east)
+        r.wait_caught_up()
+        r.kill(r.nodes)
+        boot_anew(west)
+        west.start()
+        r.promote()
+        r.settle()
+        must(west, "SET", "promoted", 1)
+        archived(west)
+        west.stop()
+        r.exchange_roles()
+        east.start()
+        r.settle()
+        must(east, "SET", "lost", 1)
+        wait_until(lambda: len(owners(repository)) == 2, 60, "the old region has archived after the promotion", 0.3)
+        true("--owner" in refusal_of_latest(repository, "--until=latest"), "the promoted region may be a copy")
+        r.exchange_roles()
+        west.start()
+        r.wait_caught_up()
+        wait_until(lambda: len(owners(repository)) == 1, 60, "the regions are one owner again", 0.3)
+        equal(restored_keys(repository, "--until=latest"), [b"promoted"])

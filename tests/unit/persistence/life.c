@@ -584,6 +584,18 @@ static void cut_link(struct life *l)
     pass(l, SILENT_TICKS);
 }
 
+/* Takes the marks of moved folders from a promotion that has just begun. Nothing has archived its histories yet. */
+static void remove_doubt(struct life *l)
+{
+    for (unsigned i = 0; i < l->shard_count; i++) {
+        struct term *t = l->active.shards[i].term;
+        char *last_digit = &t->history.ancestors[0].replid[HISTORY_ID_BYTES - 1];
+
+        if (t->parent != NULL && strcmp(t->history.ancestors[0].replid, t->parent->history.replid) != 0)
+            *last_digit = *last_digit == '0' ? '1' : '0';
+    }
+}
+
 /* The old region goes on only if the repository hears of the promotion. Otherwise nothing in it could tell which region counts. */
 static void promote(struct life *l)
 {
@@ -598,6 +610,8 @@ static void promote(struct life *l)
     l->folders_move = false;
     if (!uses_repository(l, &l->active) || below(l, 2) == 0)
         return;
+    if (!l->o.doubtful_promotions)
+        remove_doubt(l);
     l->other_runs = true;
     local_events(l, &l->other, 2);
     archive_all(l, &l->active);

@@ -15,10 +15,11 @@
 enum { LIFE_RANGES = 8, LIFE_RANGE_SLOTS = SLOTS / LIFE_RANGES, LIFE_TICKS_MAX = 1024, LIFE_TICK_MS = 400 };
 
 struct life_options {
-    bool group;          /* one shard without slots */
-    bool archive_faults; /* masters lose their repository for a while, or lack the log that it needs */
-    bool one_region;     /* the second region has another repository */
-    bool version_0_8;    /* moves are not marked, and the removal of a standby is not recorded */
+    bool group;               /* one shard without slots */
+    bool archive_faults;      /* masters lose their repository for a while, or lack the log that it needs */
+    bool one_region;          /* the second region has another repository */
+    bool version_0_8;         /* moves are not marked, and the removal of a standby is not recorded */
+    bool doubtful_promotions; /* promoted masters may have been rebooted although the old region goes on, as in a copy of the standby */
 };
 
 struct life_moment {

@@ -280,6 +280,41 @@ START_TEST(verdict__is_never_wrong_for_a_group_whose_archive_fails)
 }
 END_TEST
 
+/* Such a promotion is an owner of its own (persistence/timeline/copy_promoted.h), so a restore must ask which one is meant. */
+START_TEST(verdict__is_exact_or_asks_for_an_owner_after_a_doubtful_promotion)
+{
+    struct trial t = {.seed = 1, .options = {.doubtful_promotions = true}};
+    uint64_t asked = 0;
+
+    for (; t.seed <= 24; t.seed++) {
+        const struct life_moment *moments;
+        struct judge *judge;
+        size_t count;
+
+        t.options.group = t.seed % 10 != 1;
+        t.life = life_new(t.seed, t.options);
+        for (int event = 0; event < EVENTS; event++)
+            life_go_on(t.life);
+        ck_assert_int_eq(catalog_read(life_repository(t.life), &t.catalog), OK);
+        t.owner = t.catalog->backups[0].owner;
+        judge = judge_new(t.catalog, t.owner);
+        moments = life_moments(t.life, &count);
+        for (const struct life_moment *m = moments; m < moments + count; m++) {
+            const struct until u = until_time(m->time_ms);
+
+            if (rivals_find(t.catalog, t.owner, &u) != CATALOG_NONE)
+                asked++;
+            else
+                (void)check_moment(&t, judge, m);
+        }
+        judge_free(judge);
+        catalog_free(t.catalog);
+        life_free(t.life);
+    }
+    ck_assert_uint_gt(asked, 0);
+}
+END_TEST
+
 START_TEST(verdict__is_exact_for_a_group_with_a_repository_for_each_region)
 {
     check_lives((struct life_options){.group = true, .one_region = true}, 100);
@@ -314,6 +349,7 @@ int main(void)
     tcase_add_test(tests, verdict__is_exact_for_a_regional_repository_of_version_0_8);
     tcase_add_test(tests, verdict__is_exact_for_a_group_whose_masters_all_archive);
     tcase_add_test(tests, verdict__is_never_wrong_for_a_group_whose_archive_fails);
+    tcase_add_test(tests, verdict__is_exact_or_asks_for_an_owner_after_a_doubtful_promotion);
     tcase_add_test(tests, verdict__is_exact_for_a_group_with_a_repository_for_each_region);
     tcase_add_test(tests, verdict__is_exact_for_a_group_of_version_0_8);
     tcase_add_test(tests, verdict__holds_for_rare_lives_of_a_group);
