@@ -128,8 +128,8 @@ def _run_one(each):
     except (KeyboardInterrupt, SystemExit):
         raise
     except BaseException as e:
-        where = traceback.extract_tb(e.__traceback__)[-1]
-        detail = f"{type(e).__name__}: {e}\n(at {where.filename.rsplit('/', 1)[-1]}:{where.lineno})"
+        places = [f"{frame.filename.rsplit('/', 1)[-1]}:{frame.lineno}" for frame in traceback.extract_tb(e.__traceback__)[1:]]
+        detail = f"{type(e).__name__}: {e}\n(at {', from '.join(reversed(places[:3] + places[3:][-3:]))})"
         result = "failed"
     finally:
         signal.alarm(0)
