@@ -60,8 +60,10 @@ def unlisted_clone() -> None:
         clone.start()
         wait_until(lambda: "does not find itself" in clone.log_tail(), 60, "the clone says what it waits for")
         equal(field(clone, "node_identity"), "checking")
-        original.start()
-        wait_until(lambda: field(clone, "node_id") != name, 60, "the clone takes a new ID")
+        with clone.connect(timeout=60) as client:
+            original.start()
+            equal(client.socket.recv(1), b"", "the clone closes its clients when it becomes a replica")
+        true(field(clone, "node_id") != name, "the clone has taken a new ID")
         wait_field(original, "node_identity", "ok")
         equal(field(original, "node_id"), name)
         for node in group.nodes[:3]:

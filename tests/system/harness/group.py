@@ -36,6 +36,13 @@ class GroupNode(Server):
     def connect_sentinel(self, protocol: int = 2, timeout: float = 30.0) -> Connection:
         return Connection(self.sentinel_port, timeout=timeout, protocol=protocol, password=self.options.get("sentinel_password"))
 
+    def info(self, section: str = "everything") -> dict[str, str]:
+        """A master closes its clients when its term ends, and again when it becomes a replica. A node that has crashed still fails here."""
+        for _ in range(2):
+            with contextlib.suppress(ConnectionLost):
+                return super().info(section)
+        return super().info(section)
+
     def state(self) -> dict[str, str]:
         """INFO group and INFO replication, or nothing if the node does not answer."""
         with contextlib.suppress(*UNREACHABLE):
