@@ -71,17 +71,47 @@ enum err archive_parse(struct slice text, const char *name, struct archive_run *
     return OK;
 }
 
-enum err archive_save(struct vfs *vfs, const char *dir, const struct archive_run *r)
+static enum err save_as(struct vfs *vfs, const char *dir, const char *name, const struct archive_run *r)
 {
-    char name[ARCHIVE_NAME_BYTES + 8];
     struct buf text = {0};
     enum err e;
 
-    run_name(r, SUFFIX, name);
     archive_format(r, &text);
     e = atomic_file_write(vfs, dir, name, buf_slice(&text));
     buf_free(&text);
     return e;
+}
+
+enum err archive_save(struct vfs *vfs, const char *dir, const struct archive_run *r)
+{
+    char name[ARCHIVE_NAME_BYTES + 8];
+
+    run_name(r, SUFFIX, name);
+    return save_as(vfs, dir, name, r);
+}
+
+enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archive_run *r)
+{
+    char path[VFS_PATH_MAX];
+
+    archive_path(r, dir, path);
+    return save_as(vfs, path, ARCHIVE_STOPPED_FILE, r);
+}
+
+bool archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r)
+{
+    struct buf saved = {0}, present = {0};
+    char path[VFS_PATH_MAX];
+    bool has_stopped;
+
+    archive_path(r, dir, path);
+    archive_format(r, &present);
+    has_stopped = atomic_file_read(vfs, path, ARCHIVE_STOPPED_FILE, TEXT_BYTES_MAX, &saved) == OK &&
+                  slice_equal(buf_slice(&saved), buf_slice(&present));
+    err_clear();
+    buf_free(&saved);
+    buf_free(&present);
+    return has_stopped;
 }
 
 /* ---- All runs ---- */

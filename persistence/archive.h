@@ -3,7 +3,7 @@
  *
  *   log/<replid>-<first>.run    a run: what one master wrote of the history <replid>, from position <first> (20 digits) on, without a gap
  *   log/<replid>-<first>/       its segments, sealed (persistence/segment.h), `history` (persistence/history.h)
- *                               and `notes` (persistence/archive_notes.h)
+ *                               and `notes` (persistence/archive_notes.h). `stopped` has the run's text as of its master's last clean stop
  *
  * The text of a run is replaced as a whole when more has been archived:
  *
@@ -23,6 +23,7 @@
 
 enum { ARCHIVE_NAME_BYTES = HISTORY_ID_BYTES + 1 + 20, ARCHIVE_GENERATION = 1, ARCHIVE_RUNS_MAX = 1 << 20 };
 #define ARCHIVE_FOLDER "log"
+#define ARCHIVE_STOPPED_FILE "stopped"
 
 struct archive_run {
     char replid[HISTORY_ID_BYTES + 1];
@@ -65,6 +66,10 @@ enum err archive_add(struct vfs *vfs, const char *dir, struct archive_run *r, co
 
 /* Says how far the run is. */
 enum err archive_save(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
+
+/* Records that the master is stopping, so that nobody waits for its next round. Any later round makes the record void. */
+enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
+bool archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r); /* false if the record cannot be read */
 
 /* The text, and back. */
 void archive_format(const struct archive_run *r, struct buf *out);

@@ -333,6 +333,13 @@ static void look(struct archiver *a, bool at_once)
     buf_free(&path);
 }
 
+/* Without the record, a restore after a reboot merely waits longer. */
+static void record_stop(struct archiver *a)
+{
+    if (a->run.replid[0] != '\0' && archive_save_stop(a->place.vfs, a->place.dir, &a->run) != OK)
+        log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
+}
+
 static void run(void *context)
 {
     struct archiver *a = context;
@@ -344,6 +351,8 @@ static void run(void *context)
             return;
     }
     look(a, true);
+    if (a->error[0] == '\0')
+        record_stop(a);
     pthread_mutex_lock(&a->lock);
     a->finished = true;
     pthread_cond_signal(&a->on_finished);
@@ -420,6 +429,7 @@ struct archiver *archiver_new(struct node *n)
     node_add_tick(n, tick, a);
     config_on_change(node_config(n), "archive-repository", CONFIG_APPLY, on_setting, a);
     config_on_change(node_config(n), "archive-key-file", CONFIG_APPLY, on_setting, a);
+    config_on_change(node_config(n), "archive-interval", CONFIG_APPLY, on_setting, a); /* the notes say when the next round is due */
     slot_record_on_hurry(record_of(a), hurry, a);
     return a;
 }

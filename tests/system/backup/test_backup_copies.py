@@ -11,7 +11,7 @@ from harness.powercut import boot_anew
 from harness.replicas import wait_caught_up
 from harness.restoring import everywhere, now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
-from harness.server import Server, must, temporary_folder
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
 
 
@@ -54,6 +54,10 @@ def at_once() -> None:
             true(all("--owner" in refusal for refusal in refusals), str(refusals))
 
 
+def archived_at_start(server: Server) -> None:
+    wait_until(lambda: server.info("archive")["archive_restorable"] == "1", 60, "the first round is over")
+
+
 @test("a restore or a prune is refused while the original of a copied folder may still archive")
 def long_interval() -> None:
     repository = Repository()
@@ -63,6 +67,7 @@ def long_interval() -> None:
         original.stop()
         copy = Server(**archiving(repository))
         copy_data(original, copy.folder)
+        archived_at_start(original.start())
         with copy:
             must(copy, "SET", "staging", 1)
             archived(copy)
@@ -172,11 +177,26 @@ def verify_after_reboot() -> None:
         repository.backup(server)
         archived(server)
         must(server, "CONFIG", "SET", "archive-interval", 900)
-        server.stop()
+        wait_until(lambda: server.info("archive")["archive_settings_pending"] == "0", 60, "the repository knows the interval")
+        server.kill()
         boot_anew(server)
         repository.backup(server.start())
         true("may be a copy" in refusal_of_latest(repository), "the original's next round is far away")
         repository.run("verify", "--restore")
+
+
+@test("after a clean reboot, restore and prune do not depend on archive-interval")
+def clean_reboot() -> None:
+    repository = Repository()
+    with Server(**archiving(repository) | {"archive-interval": "3600"}) as server:
+        repository.backup(server)
+        server.stop()
+        boot_anew(server)
+        must(server.start(), "SET", "after", 1)
+        repository.backup(server)
+        equal(restored_keys(repository), [b"after"])
+        repository.run("prune", "--keep-last=2")
+        repository.run("verify")
 
 
 @test("a cluster and its copy that both boot at the same time are not mixed in a restore")

@@ -117,10 +117,12 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
     segment_dir_free(&d);
     if (e != OK || io->dry_run)
         return e;
-    if (s3_is_url(path))
-        return part_remove(c, path, "/" HISTORY_FILE);
-    folder_remove(path);
-    return OK;
+    if (!s3_is_url(path)) {
+        folder_remove(path);
+        return OK;
+    }
+    TRY(part_remove(c, path, "/" ARCHIVE_STOPPED_FILE));
+    return part_remove(c, path, "/" HISTORY_FILE);
 }
 
 /* The last segment stays: it shows where the run goes on. */

@@ -19,6 +19,16 @@ static msec_t moment_of(const struct catalog_owner *o, const struct until *u)
     return o->newest != NULL ? o->newest->manifest.time_ms : 0;
 }
 
+/* A master archives as soon as it starts, so one that has stopped cleanly is awaited only for as long as a restart takes. */
+static msec_t round_of(const struct catalog *c, const struct catalog_history *h)
+{
+    const struct archive_run *run = &h->last_run->run;
+
+    if (!archive_has_stopped(c->vfs, c->log_dir, run))
+        return recent_round_of(h);
+    return clock_ms(CLOCK_REALTIME) < run->reached_ms + RECENT_OVERDUE_MS ? run->reached_ms : 0;
+}
+
 /* The first round that is awaited; 0: none. */
 static msec_t awaited_round(const struct catalog *c, size_t owner, const struct until *u)
 {
@@ -26,11 +36,12 @@ static msec_t awaited_round(const struct catalog *c, size_t owner, const struct 
 
     for (size_t i = 0; i < c->history_count; i++) {
         const struct catalog_history *h = &c->histories[i];
-        const msec_t due_ms = recent_round_of(h);
+        msec_t due_ms;
 
-        if (due_ms == 0 || h->owner == CATALOG_NONE || (owner != CATALOG_NONE && h->owner != owner))
+        if (recent_round_of(h) == 0 || h->owner == CATALOG_NONE || (owner != CATALOG_NONE && h->owner != owner))
             continue;
-        if ((first_ms == 0 || due_ms < first_ms) && copies_await(c, i, moment_of(&c->owners[h->owner], u)))
+        due_ms = copies_await(c, i, moment_of(&c->owners[h->owner], u)) ? round_of(c, h) : 0;
+        if (due_ms != 0 && (first_ms == 0 || due_ms < first_ms))
             first_ms = due_ms;
     }
     return first_ms;
