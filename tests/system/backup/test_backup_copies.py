@@ -12,7 +12,7 @@ from harness.replicas import wait_caught_up
 from harness.restoring import everywhere, now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
-from harness.snapshots import Repository, archived, archiving
+from harness.snapshots import Repository, archived, archiving, set_interval
 
 
 @test("a copy of a whole cluster is an owner of its own, and neither replaces nor prunes the original's backups")
@@ -176,8 +176,7 @@ def verify_after_reboot() -> None:
     with Server(**archiving(repository)) as server:
         repository.backup(server)
         archived(server)
-        must(server, "CONFIG", "SET", "archive-interval", 900)
-        wait_until(lambda: server.info("archive")["archive_settings_pending"] == "0", 60, "the repository knows the interval")
+        set_interval(server, 900)
         server.kill()
         boot_anew(server)
         repository.backup(server.start())

@@ -9,7 +9,7 @@ from harness.moving_replicas import SLOT, add_replica, open_slot
 from harness.restoring import KEYS, now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
-from harness.snapshots import Repository, archived, archiving
+from harness.snapshots import Repository, archived, archiving, set_interval
 
 
 def move_slots(cluster: Cluster, source: Server, target: Server, first: int, last: int) -> None:
@@ -73,9 +73,9 @@ def _() -> None:
         must(source, "SET", "{b}", 1)
         repository.backup(source)
         archived(target)
-        must(target, "CONFIG", "SET", "archive-interval", 3600)
         open_slot(cluster, source, target)
         archived(*cluster.nodes)
+        set_interval(target, 3600)
         must(target, "CONFIG", "SET", "archive-repository", "")
         archived(source)
         must(source, "MIGRATE", "127.0.0.1", target.port, "{b}", 0, 30000)

@@ -13,7 +13,7 @@ from typing import Iterator, Optional
 from harness.cluster import Cluster
 from harness.resp import ConnectionLost
 from harness.runner import skip
-from harness.server import SUBJECT, Server, subject_is_redis, temporary_folder, wait_until
+from harness.server import SUBJECT, Server, must, subject_is_redis, temporary_folder, wait_until
 
 TOOL = os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-snapshot")
 
@@ -116,6 +116,12 @@ def archived(*nodes: Server) -> None:
 
     for node in nodes:
         wait_until(lambda: is_done(node), 60, "everything is archived")
+
+
+def set_interval(node: Server, seconds: int) -> None:
+    """Returns when the repository knows the new archive-interval."""
+    must(node, "CONFIG", "SET", "archive-interval", seconds)
+    wait_until(lambda: node.info("archive")["archive_settings_pending"] == "0", 60, "the round with the new interval is over")
 
 
 def archiving(repository: Repository) -> dict[str, object]:
