@@ -584,34 +584,21 @@ static void cut_link(struct life *l)
     pass(l, SILENT_TICKS);
 }
 
-/* Takes the marks of moved folders from a promotion that has just begun. Nothing has archived its histories yet. */
-static void remove_doubt(struct life *l)
-{
-    for (unsigned i = 0; i < l->shard_count; i++) {
-        struct term *t = l->active.shards[i].term;
-        char *last_digit = &t->history.ancestors[0].replid[HISTORY_ID_BYTES - 1];
-
-        if (t->parent != NULL && strcmp(t->history.ancestors[0].replid, t->parent->history.replid) != 0)
-            *last_digit = *last_digit == '0' ? '1' : '0';
-    }
-}
-
 /* The old region goes on only if the repository hears of the promotion. Otherwise nothing in it could tell which region counts. */
 static void promote(struct life *l)
 {
+    const bool old_goes_on = below(l, 2) == 0;
     struct region old;
 
     cut_link(l);
     old = l->active;
     l->active = l->other;
     l->other = old;
-    l->folders_move = true;
+    l->folders_move = !old_goes_on || l->o.doubtful_promotions;
     activate(l, &l->active, "promotion of site");
     l->folders_move = false;
-    if (!uses_repository(l, &l->active) || below(l, 2) == 0)
+    if (!uses_repository(l, &l->active) || !old_goes_on)
         return;
-    if (!l->o.doubtful_promotions)
-        remove_doubt(l);
     l->other_runs = true;
     local_events(l, &l->other, 2);
     archive_all(l, &l->active);
