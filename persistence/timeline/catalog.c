@@ -51,7 +51,7 @@ size_t catalog_seen_ancestor(const struct catalog *c, const struct catalog_histo
 {
     size_t ancestor = h->parent;
 
-    while (ancestor != CATALOG_NONE && c->histories[ancestor].seen_ms == 0)
+    while (ancestor != CATALOG_NONE && c->histories[ancestor].seen_ms == 0 && c->histories[ancestor].last_run == NULL)
         ancestor = c->histories[ancestor].parent;
     return ancestor;
 }
@@ -149,6 +149,23 @@ size_t catalog_root_since_reset(const struct catalog *c, size_t history)
     while (history != root && !restored_is_marked_reset(c->histories[history].replid))
         history = c->histories[history].parent;
     return history;
+}
+
+bool catalog_has_unknown_past(const struct catalog *c, size_t history)
+{
+    const struct catalog_history *root = &c->histories[catalog_root_since_reset(c, history)];
+
+    return root->ends_list && root->seen_ms == 0 && !restored_is_marked_reset(root->replid) && !restored_is_marked(root->replid);
+}
+
+msec_t catalog_line_seen_ms(const struct catalog *c, size_t first)
+{
+    msec_t seen_ms = 0;
+
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].seen_ms > seen_ms && catalog_descends(c, i, first, &(lsn_t){0}))
+            seen_ms = c->histories[i].seen_ms;
+    return seen_ms;
 }
 
 bool catalog_is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner)

@@ -142,6 +142,12 @@ size_t catalog_root(const struct catalog *c, size_t history);
 /* Like catalog_root, but it does not go back beyond a CLUSTER RESET. */
 size_t catalog_root_since_reset(const struct catalog *c, size_t history);
 
+/* Whether a history may continue any earlier one, because its list of ancestors is full and ends with one that was never seen. */
+bool catalog_has_unknown_past(const struct catalog *c, size_t history);
+
+/* The last time at which a history or one of its successors was seen. */
+msec_t catalog_line_seen_ms(const struct catalog *c, size_t first);
+
 /* The nearest ancestor that a backup or the archive has seen; CATALOG_NONE: there is none. A master may be too brief for either. */
 size_t catalog_seen_ancestor(const struct catalog *c, const struct catalog_history *h);
 

@@ -22,16 +22,6 @@ static bool is_elected_master(const struct catalog_history *h)
     return notes != NULL && (notes->group[0] != '\0' || (notes->node[0] != '\0' && notes->changes.count > 0));
 }
 
-static msec_t line_seen_ms(const struct catalog *c, size_t first)
-{
-    msec_t seen_ms = 0;
-
-    for (size_t i = 0; i < c->history_count; i++)
-        if (c->histories[i].seen_ms > seen_ms && catalog_descends(c, i, first, &(lsn_t){0}))
-            seen_ms = c->histories[i].seen_ms;
-    return seen_ms;
-}
-
 /* A master that has stepped down without a failover has met one that had replaced it. */
 static bool has_given_way(const struct catalog *c, size_t history)
 {
@@ -54,7 +44,7 @@ bool copies_has_served(const struct catalog_history *h)
 /* The successor of a failover may not have archived yet. So a master has given way only to one that has outlived it for long enough. */
 bool copies_gave_way_to(const struct catalog *c, size_t history, size_t other)
 {
-    return has_given_way(c, history) && line_seen_ms(c, other) > c->histories[history].seen_ms + COPIES_OVERLAP_MS_MIN;
+    return has_given_way(c, history) && catalog_line_seen_ms(c, other) > c->histories[history].seen_ms + COPIES_OVERLAP_MS_MIN;
 }
 
 static bool was_in_office_beside(const struct catalog *c, size_t history, size_t other)
@@ -115,7 +105,7 @@ static bool belongs_to(const struct catalog *c, size_t history, const struct cat
     if (h->parent == CATALOG_NONE)
         return !is_copy(h) && h->started_ms > copy->started_ms && h->started_ms <= copy->seen_ms;
     return h->side == c->histories[copy->original].side && restored_is_marked_moved(h->replid) &&
-           llabs(h->started_ms - copy->started_ms) < patience_ms && line_seen_ms(c, history) < h->started_ms + patience_ms &&
+           llabs(h->started_ms - copy->started_ms) < patience_ms && catalog_line_seen_ms(c, history) < h->started_ms + patience_ms &&
            !is_of_original(c, history, copy);
 }
 
@@ -215,11 +205,10 @@ static size_t move_since(const struct catalog *c, size_t history, msec_t since_m
 /* The history that was seen last before this one, if the folder was moved just where it left that one; otherwise CATALOG_NONE. */
 static size_t moved_from(const struct catalog *c, size_t history)
 {
-    size_t before = c->histories[history].parent, move;
+    const size_t before = catalog_seen_ancestor(c, &c->histories[history]);
     lsn_t branch = 0;
+    size_t move;
 
-    while (before != CATALOG_NONE && c->histories[before].owner == CATALOG_NONE)
-        before = c->histories[before].parent;
     if (before == CATALOG_NONE || c->histories[before].owner != c->histories[history].owner ||
         generations_differ(&c->histories[before], &c->histories[history]))
         return CATALOG_NONE;

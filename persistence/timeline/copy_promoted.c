@@ -9,13 +9,13 @@
 
 #include <stdlib.h>
 
-/* Whether the history is the first one that the repository has seen of its shard after a promotion. */
+/* Whether the history begins a promotion that still counts for the owner of the region before. */
 static bool is_promoted(const struct catalog *c, size_t history)
 {
     const struct catalog_history *h = &c->histories[history];
-    const size_t before = h->owner != CATALOG_NONE && !h->discarded ? catalog_seen_ancestor(c, h) : CATALOG_NONE;
+    const size_t before = catalog_seen_ancestor(c, h);
 
-    return before != CATALOG_NONE && c->histories[before].owner == h->owner && generations_differ(&c->histories[before], h);
+    return generations_is_first(c, history) && !h->discarded && before != CATALOG_NONE && c->histories[before].owner == h->owner;
 }
 
 /* A moved replica begins its promotion with an empty history that has the mark. */
@@ -35,18 +35,15 @@ static bool has_moved(const struct catalog *c, size_t promoted)
     return false;
 }
 
-/* The same number may be used again, as by the real standby. */
-static bool is_of_promotion(const struct catalog *c, size_t history, const struct catalog_history *first)
+static bool has_same_generation(const struct catalog_history *h, const struct catalog_history *first)
 {
-    const struct catalog_history *h = &c->histories[history];
-
-    return h->owner == first->owner && h->generation.number == first->generation.number && is_promoted(c, history);
+    return h->owner == first->owner && h->generation.number == first->generation.number;
 }
 
+/* The same number may be used again, as by the real standby. */
 static bool has_begun_with(const struct catalog_history *h, const struct catalog_history *first)
 {
-    return h->owner == first->owner && h->generation.number == first->generation.number &&
-           llabs(h->generation.since_ms - first->generation.since_ms) < copies_patience_ms(first);
+    return has_same_generation(h, first) && llabs(h->generation.since_ms - first->generation.since_ms) < copies_patience_ms(first);
 }
 
 static bool has_moved_with(const struct catalog *c, size_t history, const struct catalog_history *first)
@@ -57,7 +54,7 @@ static bool has_moved_with(const struct catalog *c, size_t history, const struct
 static bool have_all_moved(const struct catalog *c, const struct catalog_history *first)
 {
     for (size_t i = 0; i < c->history_count; i++) {
-        bool is_covered = !is_of_promotion(c, i, first);
+        bool is_covered = !has_same_generation(&c->histories[i], first) || !is_promoted(c, i);
 
         for (size_t k = 0; k < c->history_count && !is_covered; k++)
             is_covered = has_moved_with(c, k, first) && catalog_root(c, k) == catalog_root(c, i);

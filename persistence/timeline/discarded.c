@@ -6,26 +6,6 @@
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
 
-/* The nearest ancestor that a backup or the archive has seen; NULL: none. */
-static const struct catalog_history *known_ancestor(const struct catalog *c, const struct catalog_history *h)
-{
-    while (h->parent != CATALOG_NONE) {
-        h = &c->histories[h->parent];
-        if (h->owner != CATALOG_NONE)
-            return h;
-    }
-    return NULL;
-}
-
-/* Whether the history is the first known one of its shard in its generation. */
-static bool is_promoted(const struct catalog *c, const struct catalog_history *h)
-{
-    static const struct catalog_history pruned;
-    const struct catalog_history *before = known_ancestor(c, h);
-
-    return h->owner != CATALOG_NONE && h->parent != CATALOG_NONE && generations_differ(before != NULL ? before : &pruned, h);
-}
-
 /* The time of a promotion, by the later of the two regions' clocks. Its first master may be known only from a successor's log. */
 static msec_t promoted_ms(const struct catalog *c, const struct catalog_history *h)
 {
@@ -136,9 +116,9 @@ static bool spread(struct catalog *c)
     struct spreading s = {.catalog = c};
 
     for (struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++) {
-        const struct catalog_history *before = known_ancestor(c, h);
+        const size_t before = catalog_seen_ancestor(c, h);
 
-        if (!h->discarded && before != NULL && before->discarded && before->owner == h->owner)
+        if (!h->discarded && before != CATALOG_NONE && c->histories[before].discarded && c->histories[before].owner == h->owner)
             s.changed = h->discarded = true;
     }
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
@@ -156,7 +136,7 @@ bool discarded_find(struct catalog *c)
     bool any = false;
 
     for (size_t i = 0; i < c->history_count; i++)
-        if (!c->histories[i].discarded && is_promoted(c, &c->histories[i]) && is_refuted(c, i))
+        if (!c->histories[i].discarded && generations_is_first(c, i) && is_refuted(c, i))
             any = c->histories[i].discarded = true;
     while (any && spread(c))
         continue;

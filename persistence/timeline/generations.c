@@ -19,6 +19,16 @@ bool generations_differ(const struct catalog_history *old, const struct catalog_
     return young->generation.number > FIRST_GENERATION && young->generation.number > old->generation.number;
 }
 
+bool generations_is_first(const struct catalog *c, size_t history)
+{
+    static const struct catalog_history pruned;
+    const struct catalog_history *h = &c->histories[history];
+    const size_t before = catalog_seen_ancestor(c, h);
+
+    return h->owner != CATALOG_NONE && h->parent != CATALOG_NONE &&
+           generations_differ(before != CATALOG_NONE ? &c->histories[before] : &pruned, h);
+}
+
 /* A master that archived elsewhere is known only from the log of its successors. */
 static size_t owner_of(const struct catalog *c, const struct catalog_history *h)
 {

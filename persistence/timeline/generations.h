@@ -27,6 +27,9 @@ bool generations_left_behind(const struct catalog *c, const struct catalog_backu
 /* Whether the active region has changed between two histories. */
 bool generations_differ(const struct catalog_history *old, const struct catalog_history *young);
 
+/* Whether a history is the first known one of its shard after a change of the active region. */
+bool generations_is_first(const struct catalog *c, size_t history);
+
 uint64_t generations_newest(const struct catalog *c, size_t owner);
 
 /* Whether one region was seen so much later than the other that this one must have stopped. */

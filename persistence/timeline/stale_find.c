@@ -156,20 +156,18 @@ static bool has_passed(const struct catalog *c, size_t other, const struct catal
 static bool is_dead_end(const struct catalog *c, const struct catalog_backup *b)
 {
     const size_t own = b->histories[0];
-    msec_t own_ms = 0, other_ms = 0;
-    lsn_t end;
+    msec_t own_ms;
 
     if (b->manifest.count > 1 || c->histories[own].parent == CATALOG_NONE || !is_idle_after(b, 0, c->histories[own].fork))
         return false;
+    own_ms = catalog_line_seen_ms(c, own);
     for (size_t i = 0; i < c->history_count; i++) {
         const struct catalog_history *h = &c->histories[i];
 
-        if (catalog_descends(c, i, own, &end))
-            own_ms = h->seen_ms > own_ms ? h->seen_ms : own_ms;
-        else if (h->owner == b->owner && h->seen_ms > other_ms && h->started_ms > b->manifest.time_ms && has_passed(c, i, b))
-            other_ms = h->seen_ms;
+        if (h->owner == b->owner && h->seen_ms > own_ms && h->started_ms > b->manifest.time_ms && has_passed(c, i, b))
+            return true;
     }
-    return other_ms > own_ms;
+    return false;
 }
 
 static bool is_archived_beyond(const struct catalog *c, const struct catalog_backup *b)
