@@ -17,15 +17,6 @@ static bool has_outlived_start(const struct catalog *c, size_t owner, const stru
     return false;
 }
 
-/* A history names only its last ancestors. If the repository knows none of them, it may continue any owner that had ended by then. */
-static bool may_continue_unnamed(const struct catalog *c, const struct catalog_owner *earlier, const struct catalog_owner *later)
-{
-    const struct catalog_history *root = &c->histories[catalog_root_since_reset(c, later->first_history)];
-
-    return later->origin == CATALOG_ORIGINAL && later->cluster == earlier->cluster && root->ends_list && root->seen_ms == 0 &&
-           !restored_is_marked_reset(root->replid) && earlier->seen_ms <= later->started_ms;
-}
-
 /*
  * A restored copy is known to be a mere copy if the original was seen after its start; otherwise it may have replaced the original. Of two
  * that ran side by side after a promotion, either may be the real one, unless the promoted one has never been written to, or had become a
@@ -35,10 +26,8 @@ static bool is_rival(const struct catalog *c, size_t owner, const struct catalog
 {
     const bool by_time = u->position == UINT64_MAX;
 
-    if (other->started_ms > u->time_ms)
+    if (other->from != owner || other->started_ms > u->time_ms)
         return false;
-    if (other->from != owner)
-        return by_time && may_continue_unnamed(c, &c->owners[owner], other);
     if (other->origin == CATALOG_RESTORED)
         return by_time && !has_outlived_start(c, owner, other);
     return other->origin == CATALOG_SPLIT && other->wrote &&
@@ -51,6 +40,23 @@ size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u)
         if (i != owner && is_rival(c, owner, &c->owners[i], u))
             return i;
     return CATALOG_NONE;
+}
+
+size_t rivals_find_unrelated(const struct catalog *c, size_t owner, const struct until *u)
+{
+    const struct catalog_owner *own = &c->owners[owner];
+    size_t found = CATALOG_NONE;
+
+    for (size_t i = 0; i < c->owner_count && u->position == UINT64_MAX; i++) {
+        const struct catalog_owner *other = &c->owners[i];
+
+        if (i == owner || other->origin != CATALOG_ORIGINAL || other->cluster != own->cluster)
+            continue;
+        if (own->seen_ms <= other->started_ms && other->started_ms <= u->time_ms && catalog_has_unknown_past(c, other->first_history) &&
+            (found == CATALOG_NONE || other->newest == NULL))
+            found = i;
+    }
+    return found;
 }
 
 /* A node keeps its id when it is reset and joins another cluster. It is then a peer there, which says nothing about the first one. */

@@ -11,6 +11,12 @@
 size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u);
 
 /*
+ * An owner whose past is unknown (catalog_has_unknown_past), and that began after this one had ended and by that moment. It may be the same
+ * server or cluster. One without a backup is preferred, because its writes cannot be restored at all. CATALOG_NONE: none.
+ */
+size_t rivals_find_unrelated(const struct catalog *c, size_t owner, const struct until *u);
+
+/*
  * Whether the run may be of a new master of the owner's cluster. Such a master is an owner of its own if no other master has archived since
  * it got its first slots, because only peers at the same time relate two histories (peers.h).
  */

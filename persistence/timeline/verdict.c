@@ -141,10 +141,11 @@ static void new_start_check(struct judge *j, const struct question *q, size_t hi
 
         if (h->owner != j->owner || h->started_ms <= c->histories[history].started_ms || h->started_ms > time_ms)
             continue;
-        if (!generations_superseded(h, time_ms) && !catalog_continues(c, i, q->backup, 0) &&
-            (time_ms != INT64_MAX || may_have_writes(c, h)))
-            lack_add(j->lacks, LACK_ALL_SLOTS, LACK_GAP,
-                     "a later master has gone on without the data of backup %s, so it needs a new backup", q->backup->name);
+        if (generations_superseded(h, time_ms) || catalog_continues(c, i, q->backup, 0) || (time_ms == INT64_MAX && !may_have_writes(c, h)))
+            continue;
+        lack_add(j->lacks, LACK_ALL_SLOTS, LACK_GAP, "a later master %s backup %s, so it needs a new backup",
+                 catalog_has_unknown_past(c, i) ? "has had too many replication IDs to be related to" : "has gone on without the data of",
+                 q->backup->name);
     }
 }
 

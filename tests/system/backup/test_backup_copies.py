@@ -12,7 +12,7 @@ from harness.replicas import wait_caught_up
 from harness.restoring import everywhere, now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
-from harness.snapshots import Repository, archived, archiving, set_interval
+from harness.snapshots import Repository, archived, archiving
 
 
 @test("a copy of a whole cluster is an owner of its own, and neither replaces nor prunes the original's backups")
@@ -129,73 +129,6 @@ def add_group_test(with_master: bool) -> None:
 
 add_group_test(True)
 add_group_test(False)
-
-
-@test("a master begins a history after a reboot, so that the clone of its machine does not add to its archive")
-def rebooted() -> None:
-    repository = Repository()
-    with Server(**archiving(repository)) as server:
-        must(server, "SET", "before", 1)
-        repository.backup(server)
-        archived(server)
-        first = server.info("replication")["master_replid"]
-        server.restart()
-        equal(server.info("replication")["master_replid"], first)
-        server.stop()
-        stopped = now()
-        boot_anew(server)
-        server.start()
-        equal(server.info("replication")["master_replid2"], first)
-        must(server, "SET", "after", 1)
-        archived(server)
-    equal(len(owners(repository)), 1)
-    equal(restored_keys(repository, f"--until={stopped}"), [b"before"])
-    equal(restored_keys(repository, "--until=latest"), [b"after", b"before"])
-
-
-@test("a server that reboots more often than a history can name is not restored silently without its later writes")
-def many_reboots() -> None:
-    repository = Repository()
-    with Server(**archiving(repository)) as server:
-        repository.backup(server)
-        archived(server)
-        for number in range(18):
-            boot_anew(server)
-            must(server.restart(**{"archive-repository": temporary_folder()}), "SET", f"key{number}", 1)
-        archived(server.restart(**archiving(repository)))
-        for options in ([], [f"--owner={server.address}"]):
-            true("may have gone on" in refusal_of_latest(repository, "--until=latest", *options), "the first owner lacks the later writes")
-        equal(restored_keys(repository, "--until=latest", "--allow-incomplete"), [])
-        repository.backup(server)
-    equal(len(restored_keys(repository, f"--owner={owners(repository)[1]['id']}")), 18)
-
-
-@test("verify --restore passes while a restore still waits for the original of a rebooted server")
-def verify_after_reboot() -> None:
-    repository = Repository()
-    with Server(**archiving(repository)) as server:
-        repository.backup(server)
-        archived(server)
-        set_interval(server, 900)
-        server.kill()
-        boot_anew(server)
-        repository.backup(server.start())
-        true("may be a copy" in refusal_of_latest(repository), "the original's next round is far away")
-        repository.run("verify", "--restore")
-
-
-@test("after a clean reboot, restore and prune do not depend on archive-interval")
-def clean_reboot() -> None:
-    repository = Repository()
-    with Server(**archiving(repository) | {"archive-interval": "3600"}) as server:
-        repository.backup(server)
-        server.stop()
-        boot_anew(server)
-        must(server.start(), "SET", "after", 1)
-        repository.backup(server)
-        equal(restored_keys(repository), [b"after"])
-        repository.run("prune", "--keep-last=2")
-        repository.run("verify")
 
 
 @test("a cluster and its copy that both boot at the same time are not mixed in a restore")

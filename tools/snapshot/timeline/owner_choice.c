@@ -104,20 +104,34 @@ static enum err discarded_check(const struct owner_request *q, size_t owner, con
                    c->owners[owner].id, other->id);
 }
 
+/* If the later owner has a backup too, an operator who has named this one has made a choice. */
+static enum err unrelated_check(const struct owner_request *q, size_t owner)
+{
+    const struct catalog *c = q->catalog;
+    const size_t later = rivals_find_unrelated(c, owner, q->until);
+    enum err e;
+
+    if (later == CATALOG_NONE)
+        return OK;
+    e = err_set(ERR_INVALID, "owner %s may be the same %s as %s and have its later writes, but has had too many replication IDs to tell",
+                c->owners[later].id, c->owners[owner].cluster ? "cluster" : "server", c->owners[owner].id);
+    if (q->options->allow_incomplete || (c->owners[later].newest != NULL && q->options->owner != NULL)) {
+        fprintf(stderr, "warning: %s\n", err_text());
+        return OK;
+    }
+    if (c->owners[later].newest != NULL) {
+        owners_print_choices(c);
+        return err_context(e, "choose an owner with --owner");
+    }
+    return err_context(e, "take a backup%s", q->options->is_inspection ? "" : ", or add --allow-incomplete for the earlier data");
+}
+
 enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
 {
     const struct catalog *c = q->catalog;
     const size_t rival = rivals_find(c, owner, q->until);
 
-    if (rival != CATALOG_NONE && c->owners[rival].from != owner && c->owners[rival].newest == NULL) { /* there is no choice to make */
-        if (!q->options->allow_incomplete)
-            return err_set(ERR_INVALID,
-                           "%s may have gone on as %s, which has no backup: back that one up, or add --allow-incomplete for the "
-                           "earlier data",
-                           c->owners[owner].id, c->owners[rival].id);
-        fprintf(stderr, "warning: %s may have gone on as %s, whose writes are not restored\n", c->owners[owner].id, c->owners[rival].id);
-        return OK;
-    }
+    TRY(unrelated_check(q, owner));
     if (q->options->owner != NULL)
         return OK;
     if (rival != CATALOG_NONE) {
