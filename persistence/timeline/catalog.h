@@ -88,6 +88,7 @@ struct catalog_owner {
     size_t from_history;   /* the one that it ran beside */
     lsn_t from_idle_until; /* up to this position, that one has taken no write since the split */
     bool has_rejoined;     /* its last master has been made a replica */
+    bool is_redundant;     /* it has rejoined, and has neither a backup nor a write that `from` lacks */
 };
 
 struct catalog_options {

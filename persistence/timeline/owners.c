@@ -430,6 +430,20 @@ static void owner_find_twin(struct catalog *c, size_t copy)
     c->owners[o->from].twin = copy;
 }
 
+/* An old master that was rebooted has a history of its own, even if it only idled until it was made a replica. */
+static bool is_redundant(struct grouping *g, size_t owner)
+{
+    const struct catalog *c = g->c;
+    const struct catalog_owner *o = &c->owners[owner];
+
+    if (!o->has_rejoined || o->wrote || o->newest != NULL)
+        return false;
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner == owner && first_write(g, i, catalog_branch(c, i, o->from_history), 0) != 0)
+            return false;
+    return true;
+}
+
 static void owners_make(struct grouping *g, const size_t *order, size_t count)
 {
     struct catalog *c = g->c;
@@ -462,9 +476,11 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
                 c->owners[b->owner].newest = b;
             c->owners[b->owner].cluster = b->manifest.cluster;
         }
-    for (struct catalog_owner *o = c->owners; o < c->owners + c->owner_count; o++)
+    for (struct catalog_owner *o = c->owners; o < c->owners + c->owner_count; o++) {
+        o->is_redundant = is_redundant(g, (size_t)(o - c->owners));
         if (o->group_id != NULL && o->origin != CATALOG_DISCARDED)
             owner_name_by_group(c, o);
+    }
 }
 
 static void group_all(struct grouping *g, const size_t *order, size_t count)

@@ -36,7 +36,7 @@ static bool shows_owner(const struct listing *l, size_t owner)
         return owner == l->only;
     for (size_t i = 0; i < l->c->run_count; i++)
         any |= l->c->histories[l->c->runs[i].history].owner == owner && l->c->runs[i].run.reached > 0;
-    return any;
+    return any && !l->c->owners[owner].is_redundant;
 }
 
 /* ---- Text ---- */

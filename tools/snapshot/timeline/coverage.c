@@ -10,7 +10,9 @@
 
 static bool is_wanted(const struct coverage *c, size_t owner)
 {
-    return (c->owner == CATALOG_NONE ? c->catalog->owners[owner].origin != CATALOG_DISCARDED : c->owner == owner) &&
+    const struct catalog_owner *o = &c->catalog->owners[owner];
+
+    return (c->owner == CATALOG_NONE ? o->origin != CATALOG_DISCARDED && !o->is_redundant : c->owner == owner) &&
            catalog_archives(c->catalog, owner);
 }
 

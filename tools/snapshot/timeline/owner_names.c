@@ -30,7 +30,7 @@ void owners_print_choices(const struct catalog *c)
     for (size_t i = 0; i < c->owner_count; i++) {
         char text[OWNERS_TEXT_MAX], first[PROGRESS_TEXT_MAX], last[PROGRESS_TEXT_MAX];
 
-        if (c->owners[i].newest != NULL || c->owners[i].origin != CATALOG_ORIGINAL)
+        if (c->owners[i].newest != NULL || (c->owners[i].origin != CATALOG_ORIGINAL && !c->owners[i].is_redundant))
             fprintf(stderr, "  --owner %s   %s, first seen %s, last seen %s UTC\n", c->owners[i].id, owners_describe(c, i, text),
                     progress_time(c->owners[i].started_ms, first), progress_time(c->owners[i].seen_ms, last));
     }
@@ -61,7 +61,7 @@ enum err owners_find(const struct catalog *c, const char *name, size_t *out)
         if (strcmp(c->owners[*out].id, name) == 0)
             return OK;
     for (size_t i = 0; i < c->owner_count; i++)
-        if (c->owners[i].origin != CATALOG_DISCARDED && has_name(c, i, name)) {
+        if (c->owners[i].origin != CATALOG_DISCARDED && !c->owners[i].is_redundant && has_name(c, i, name)) {
             *out = i;
             found++;
         }
