@@ -98,20 +98,21 @@ enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archiv
     return save_as(vfs, path, ARCHIVE_STOPPED_FILE, r);
 }
 
-bool archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r)
+enum err archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out)
 {
-    struct buf saved = {0}, present = {0};
-    char path[VFS_PATH_MAX];
-    bool has_stopped;
+    char path[VFS_PATH_MAX], name[ARCHIVE_NAME_BYTES + 8];
+    struct archive_run saved = {.reached = 0};
+    struct buf text = {0};
+    enum err e;
 
     archive_path(r, dir, path);
-    archive_format(r, &present);
-    has_stopped = atomic_file_read(vfs, path, ARCHIVE_STOPPED_FILE, TEXT_BYTES_MAX, &saved) == OK &&
-                  slice_equal(buf_slice(&saved), buf_slice(&present));
-    err_clear();
-    buf_free(&saved);
-    buf_free(&present);
-    return has_stopped;
+    run_name(r, SUFFIX, name);
+    e = atomic_file_read(vfs, path, ARCHIVE_STOPPED_FILE, TEXT_BYTES_MAX, &text);
+    if (e == OK && archive_parse(buf_slice(&text), name, &saved) != OK)
+        e = err_set(ERR_CORRUPT, "the file was altered or truncated, and may be deleted");
+    buf_free(&text);
+    *out = e == OK && saved.reached == r->reached && saved.reached_ms == r->reached_ms;
+    return e == OK || e == ERR_NOT_FOUND ? OK : err_context(e, "%s/" ARCHIVE_STOPPED_FILE, path);
 }
 
 /* ---- All runs ---- */

@@ -69,7 +69,7 @@ enum err archive_save(struct vfs *vfs, const char *dir, const struct archive_run
 
 /* Records that the master is stopping, so that nobody waits for its next round. Any later round makes the record void. */
 enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
-bool archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r); /* false if the record cannot be read */
+enum err archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out) WARN_UNUSED;
 
 /* The text, and back. */
 void archive_format(const struct archive_run *r, struct buf *out);

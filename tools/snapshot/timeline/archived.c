@@ -27,7 +27,8 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
     archive_path(&run->run, c->log_dir, path);
     if (run->first == run->run.reached && run->run.begun < run->run.reached) /* prune leaves the last one */
         return err_set(ERR_CORRUPT, "%s: the segments of the archived log are missing", path);
-    return catalog_frames(c, run, run->first, frame_count, progress);
+    TRY(catalog_frames(c, run, run->first, frame_count, progress));
+    return archive_has_stopped(c->vfs, c->log_dir, &run->run, &(bool){false});
 }
 
 /* ---- Pruning ---- */

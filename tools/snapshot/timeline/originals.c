@@ -23,8 +23,9 @@ static msec_t moment_of(const struct catalog_owner *o, const struct until *u)
 static msec_t round_of(const struct catalog *c, const struct catalog_history *h)
 {
     const struct archive_run *run = &h->last_run->run;
+    bool has_stopped;
 
-    if (!archive_has_stopped(c->vfs, c->log_dir, run))
+    if (archive_has_stopped(c->vfs, c->log_dir, run, &has_stopped) != OK || !has_stopped)
         return recent_round_of(h);
     return clock_ms(CLOCK_REALTIME) < run->reached_ms + RECENT_OVERDUE_MS ? run->reached_ms : 0;
 }
