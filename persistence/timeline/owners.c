@@ -415,6 +415,15 @@ static void owner_name_by_group(struct catalog *c, struct catalog_owner *o)
     memcpy(o->id, o->group_id, CATALOG_OWNER_ID_BYTES);
 }
 
+/* A promoted copy of the standby looks just like a real standby that was rebooted before its promotion. */
+static bool may_be_original(const struct catalog *c, const struct catalog_owner *copy)
+{
+    const struct catalog_history *first = &c->histories[copy->first_history];
+
+    return copy_sides_is_undecided(c, first->side) ||
+           (first->side != c->histories[copy->from_history].side && generations_differ(&c->histories[copy->from_history], first));
+}
+
 /* If either of two owners may be the original, the id that they had in common names neither. */
 static void owner_find_twin(struct catalog *c, size_t copy)
 {
@@ -422,11 +431,15 @@ static void owner_find_twin(struct catalog *c, size_t copy)
 
     if (o->origin == CATALOG_SPLIT && o->from == CATALOG_NONE) /* the original was first seen after its copy */
         o->from = c->histories[o->from_history].owner;
-    if (o->origin != CATALOG_SPLIT || o->from == CATALOG_NONE || !copy_sides_is_undecided(c, c->histories[o->first_history].side))
+    if (o->origin != CATALOG_SPLIT || o->from == CATALOG_NONE || !may_be_original(c, o))
         return;
     o->twin = o->from;
-    if (c->owners[o->from].twin == CATALOG_NONE)
-        memcpy(c->owners[o->from].id, c->histories[o->from_history].replid, CATALOG_OWNER_ID_BYTES);
+    if (c->owners[o->from].twin == CATALOG_NONE) {
+        const bool is_shared = catalog_descends(c, o->first_history, o->from_history, &(lsn_t){0}); /* then its usual name is too */
+
+        memcpy(c->owners[o->from].id, c->histories[o->from_history].replid + (is_shared ? CATALOG_OWNER_ID_BYTES : 0),
+               CATALOG_OWNER_ID_BYTES);
+    }
     c->owners[o->from].twin = copy;
 }
 

@@ -230,6 +230,7 @@ def rebooted_standby() -> None:
     with RegionCluster(shards=1, **options) as r:
         east, west = r.nodes
         repository.backup(east)
+        old_id = f"--owner={owners(repository)[0]['id']}"
         r.wait_caught_up()
         r.kill(r.nodes)
         boot_anew(west)
@@ -245,8 +246,10 @@ def rebooted_standby() -> None:
         must(east, "SET", "lost", 1)
         wait_until(lambda: len(owners(repository)) == 2, 60, "the old region has archived after the promotion", 0.3)
         true("--owner" in refusal_of_latest(repository, "--until=latest"), "the promoted region may be a copy")
+        true("more than one" in refusal_of_latest(repository, "--until=latest", old_id), "the old id could mean either")
+        equal(keys_by_owner(repository, "--until=latest"), [[b"lost"], [b"promoted"]])
         r.exchange_roles()
         west.start()
         r.wait_caught_up()
         wait_until(lambda: len(owners(repository)) == 1, 60, "the regions are one owner again", 0.3)
-        equal(restored_keys(repository, "--until=latest"), [b"promoted"])
+        equal(restored_keys(repository, "--until=latest", old_id), [b"promoted"])
