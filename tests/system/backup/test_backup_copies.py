@@ -31,7 +31,7 @@ def staging() -> None:
             repository.backup(copy.nodes[0])
             repository.run("verify", "--report", f"--port={cluster.nodes[0].port}")
             equal(cluster.nodes[0].info("backup")["backup_verified_time"], backed_up, "the copy's backup is not reported to the original")
-            repository.run("prune", "--keep-last=1")
+            repository.run("prune", "--force", "--keep-last=1")
             archived(*cluster.nodes, *copy.nodes)
             production, other = (owner["id"] for owner in owners(repository))
             equal(restored_keys(repository, "--until=latest", f"--owner={production}"), [b"common", b"production"])
@@ -186,7 +186,7 @@ def pruned_after_reboots(runs_beside_first: bool) -> tuple[Repository, dict[str,
             repository.backup(cluster.nodes[0])
             repository.backup(copy.nodes[0])
             archived(*cluster.nodes, *copy.nodes)
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     keys = {owner["id"]: restored_keys(repository, f"--owner={owner['id']}") for owner in owners(repository)}
     equal(sorted(keys.values()), [sorted(f"{side}{i}".encode() for i in range(20)) for side in ("production", "staging")])
     return repository, keys
@@ -227,7 +227,7 @@ def outdated() -> None:
         true("--owner" in refusal_of_latest(repository, "--until=latest"), "either may be the real one")
         repository.backup(copy.nodes[0])
         archived(*copy.nodes)
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     production, other = (owner["id"] for owner in owners(repository))
     equal(restored_keys(repository, "--until=all", f"--owner={production}"), [b"common", b"production"])
     equal(restored_keys(repository, "--until=latest", f"--owner={other}"), [b"common", b"staging"])

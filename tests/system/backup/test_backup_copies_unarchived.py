@@ -19,7 +19,7 @@ def expect_apart_by_backups(repository: Repository, masters: Sequence[Server], c
     for master in reversed(masters) if copy_is_first else masters:
         repository.backup(master)
     true("--owner" in refusal_of_latest(repository), "either may be the real one")
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     equal(keys_by_owner(repository), [[b"production"], [b"staging"]])
 
 
@@ -59,7 +59,7 @@ def reboots_without_archive() -> None:
             cluster.wait_ok()
             everywhere(cluster.nodes, [("SET", f"key{number}", "1")])
             repository.backup(cluster.nodes[0])
-            repository.run("prune", "--keep-last=2")
+            repository.run("prune", "--force", "--keep-last=2")
     equal(restored_keys(repository), [b"key0", b"key1", b"key2", b"key3"])
 
 
@@ -76,7 +76,7 @@ def quiet_original() -> None:
             run_for_a_while()
             repository.backup(cluster.nodes[0])
             repository.backup(copy.nodes[0])
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     equal(keys_by_owner(repository), [common, common + staging])
 
 
@@ -120,7 +120,7 @@ def copy_switches_over() -> None:
                 repository.backup(side.masters()[0])
         finally:
             copy.__exit__()
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     equal(keys_by_owner(repository), [[b"production"], [b"staging"]])
 
 
@@ -165,7 +165,7 @@ def back_after_disaster() -> None:
         r.settle()
         repository.backup(east)
     equal(keys_by_owner(repository), [[b"promoted"]])
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     equal(keys_by_owner(repository), [[b"promoted"]])
 
 
@@ -182,6 +182,30 @@ def pruned_siblings() -> None:
         repository.backup(server)
         boot_anew(server)
         repository.backup(server.restart())
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     equal(repository.run("list").count("the copy or the original of"), 2)
     equal(keys_by_owner(repository), [[b"production"], [b"staging"]])
+
+
+@test("prune keeps the last backup of a cluster while the later ones may be of its copy")
+def original_not_backed_up() -> None:
+    repository, copy = Repository(), Cluster(3, create=False)
+    with Cluster(3) as cluster:
+        repository.backup(cluster.nodes[0])
+        keys = write_keys(cluster, "common")
+        repository.backup(cluster.nodes[0])
+        own = repository.names()[1]
+        copy_folders(cluster.nodes, copy.nodes)
+        with copy:
+            copy.wait_ok()
+            everywhere(copy.nodes, [("DEL", key.decode()) for key in keys])
+            for _ in range(2):
+                repository.backup(copy.nodes[0])
+                true("may be of a copy" in repository.run("prune", "--keep-last=1"), "prune says why it keeps another backup")
+                equal(repository.names()[:-1], [own])
+        true(f"would delete {own}" in repository.run("prune", "--keep-last=1", "--force", "--dry-run"), "the operator may know better")
+        cluster.wait_ok()
+        repository.backup(cluster.nodes[0])
+    repository.run("prune", "--keep-last=1")
+    true(own not in repository.names(), "the original has a later backup")
+    equal(keys_by_owner(repository), [[], keys])

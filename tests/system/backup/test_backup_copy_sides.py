@@ -45,7 +45,7 @@ def two_copies() -> None:
             for side in sides.values():
                 repository.backup(side.nodes[0])
             archived(*cluster.nodes, *first.nodes, *second.nodes)
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     equal(keys_by_owner(repository), keys)
     equal(keys_by_owner(repository, "--until=latest"), keys)
 
@@ -177,7 +177,7 @@ def promoted_copy_of_standby() -> None:
         moment = now()
         wait_until(lambda: r.west[0].info("archive")["archive_restorable"] == "1", 60, "the new master has archived")
         equal(restored_keys(repository, f"--until={moment}", production), [b"production", b"switched"])
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     true(own in repository.names(), "production's backup is kept")
 
 
@@ -200,7 +200,7 @@ def idle_clone() -> None:
             replica.resume()
         archived(group.master(group.others(master)))
     equal(restored_keys(repository, "--until=latest", f"--owner={owners(repository)[0]['id']}"), [b"production"])
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     true(own in repository.names(), "the original's backup is kept")
 
 
@@ -219,7 +219,7 @@ def fails_before_round() -> None:
         boot_anew(server)
         archived(server.restart(kill=True, **archiving(repository)))
     equal(restored_keys(repository, "--until=latest", production), [b"production"])
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     true(own in repository.names(), "the original's backup is kept")
 
 

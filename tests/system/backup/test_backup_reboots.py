@@ -1,6 +1,7 @@
 """A rebooted machine begins a new history, and the repository cannot tell it from a copy at once."""
 from pathlib import Path
 
+from harness.clock import Clock
 from harness.copies import archive_for_a_while
 from harness.group import Group
 from harness.powercut import boot_anew
@@ -131,3 +132,19 @@ def idle_old_master() -> None:
             equal(len(owners(repository)), 1 + has_lost_write)
             if not has_lost_write:
                 true("promoted" in repository.run("log", "--wait"), "the search does not wait for the old master")
+
+
+@test("prune keeps the last backup before a reboot until there is a backup from 8 days later")
+def kept_for_a_week() -> None:
+    repository = Repository()
+    with Clock() as clock, Server(env=clock.env) as server:
+        repository.environment = clock.env
+        repository.backup(server)
+        server.stop()
+        boot_anew(server)
+        server.start()
+        for days, count in ((0, 2), (7, 2), (8, 1)):
+            clock.set(days * 86400)
+            repository.backup(server)
+            repository.run("prune", "--keep-last=1")
+            equal(len(repository.names()), count, f"backups after {days} days")

@@ -136,7 +136,7 @@ def split_group() -> None:
     present, undone = (owner["id"] for owner in owners(repository))
     true("more than one" in refusal_of_latest(repository, f"--owner={group_id}"), "the group's id is ambiguous")
     equal(restored_keys(repository, f"--owner={present}"), [b"kept", b"later"])
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     equal(restored_keys(repository, f"--owner={undone}"), [b"kept", b"undone"])
     true("more than one" in refusal_of_latest(repository, f"--owner={present}"), "the id of the pruned ancestor is ambiguous")
 
@@ -145,7 +145,7 @@ def split_group() -> None:
 def merged_by_prune() -> None:
     repository, group_id = split_by_rollback(successor_writes=False)
     _, undone = (owner["id"] for owner in owners(repository))
-    repository.run("prune", "--keep-last=1")
+    repository.run("prune", "--force", "--keep-last=1")
     equal([owner["id"] for owner in owners(repository)], [group_id])
     true("--force" in repository.run("prune", "--all", f"--owner={undone}", status=1), "the refusal names the option")
     equal(restored_keys(repository), [b"kept", b"later"])

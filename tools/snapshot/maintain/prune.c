@@ -25,6 +25,7 @@
 #include <time.h>
 
 enum { RULES = 6, LATE_ROUNDS = 10 };
+enum { ORIGINAL_DAYS = 8 }; /* by then, an original with weekly backups has shown that it still runs beside its copy */
 
 static long keep[RULES];
 static bool dry_run, delete_all, force;
@@ -38,6 +39,7 @@ struct prune {
     struct catalog *catalog;
     size_t only; /* an owner; CATALOG_NONE: all */
     bool *stays; /* by backup */
+    bool *is_last_of_original; /* by backup: it stays only because the later ones may be of a copy */
     bool *chosen, *needs_base; /* as in struct archived_pruned */
     char (*used)[MANIFEST_ID_BYTES + 1]; /* ids of files that are named by what stays; sorted */
     size_t used_count, used_room;
@@ -194,20 +196,40 @@ static void keep_bases(struct prune *p)
     }
 }
 
+/* The next backup of the same series; NULL: there is none. */
+static const struct catalog_backup *next_in_series(const struct catalog *c, const struct catalog_backup *b)
+{
+    for (const struct catalog_backup *later = b + 1; later < c->backups + c->backup_count; later++)
+        if (same_series(c, b, later))
+            return later;
+    return NULL;
+}
+
+/* If the later backups are of a copy, this is the newest one of its original. */
+static bool may_be_last_of_original(const struct catalog *c, const struct catalog_backup *b)
+{
+    const struct catalog_backup *next = next_in_series(c, b);
+    const msec_t moved_ms = next != NULL && !b->superseded ? originals_moved_ms(c, b, next) : 0;
+
+    return moved_ms != 0 && c->owners[b->owner].newest->manifest.time_ms - moved_ms < ORIGINAL_DAYS * INT64_C(86400000);
+}
+
+static void keep_originals(struct prune *p)
+{
+    for (size_t i = 0; i < p->catalog->backup_count; i++)
+        if (!p->stays[i] && may_be_last_of_original(p->catalog, &p->catalog->backups[i]))
+            p->stays[i] = p->is_last_of_original[i] = true;
+}
+
 static void choose(struct prune *p)
 {
     const struct catalog *c = p->catalog;
 
-    for (size_t i = 0; i < c->backup_count; i++) {
-        size_t later = i + 1;
-
-        while (later < c->backup_count && !same_series(c, &c->backups[i], &c->backups[later]))
-            later++;
+    for (size_t i = 0; i < c->backup_count; i++)
         if (p->only != CATALOG_NONE && c->backups[i].owner != p->only)
             p->stays[i] = true;
-        else if (later == c->backup_count)
+        else if (next_in_series(c, &c->backups[i]) == NULL)
             choose_in_series(p, i);
-    }
 }
 
 /* ---- Files ---- */
@@ -362,6 +384,8 @@ static enum err decide(struct prune *p)
     memcpy(p->chosen, p->stays, c->backup_count * sizeof *p->chosen);
     if (!delete_all)
         keep_bases(p);
+    if (!delete_all && !force)
+        keep_originals(p);
     for (size_t i = 0; i < c->backup_count; i++)
         if (p->stays[i])
             TRY(use_files(p, &c->backups[i].manifest));
@@ -440,6 +464,7 @@ static enum err prune_all(struct prune *p)
     if ((e = originals_check(c, p->only, pruned_until())) != OK)
         return err_context(e, "nothing was deleted");
     p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
+    p->is_last_of_original = xcalloc(c->backup_count + 1, sizeof *p->is_last_of_original);
     p->chosen = xcalloc(c->backup_count + 1, sizeof *p->chosen);
     p->needs_base = xcalloc(c->history_count + 1, sizeof *p->needs_base);
     e = decide(p);
@@ -447,8 +472,9 @@ static enum err prune_all(struct prune *p)
         return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");
     TRY(record_backups(p));
     for (size_t i = 0; i < c->backup_count; i++) {
-        printf("%s %s of %s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
-               c->owners[c->backups[i].owner].id);
+        printf("%s %s of %s%s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
+               c->owners[c->backups[i].owner].id,
+               p->is_last_of_original[i] ? " (the last before a reboot or move, because later ones may be of a copy)" : "");
         if (!p->stays[i] && !dry_run)
             TRY(repository_remove(p->repository, c->backups[i].name));
     }
@@ -469,8 +495,6 @@ static enum err prune(const char **words, size_t count)
         rules |= keep[i] > 0;
     if (delete_all && (rules || owner_name == NULL))
         return err_set(ERR_INVALID, "--all deletes everything of one server or cluster: name it with --owner, and give no rule");
-    if (force && !delete_all)
-        return err_set(ERR_INVALID, "--force applies only to --all");
     if (!rules && !delete_all)
         return err_set(ERR_INVALID, "specify what to keep, for example --keep-daily 7: without a rule all backups would be deleted");
     TRY(repository_open(words[0], REPOSITORY_DELETE, &p.repository));
@@ -484,6 +508,7 @@ static enum err prune(const char **words, size_t count)
     catalog_free(p.catalog);
     pruned_fini(&p.record);
     free(p.stays);
+    free(p.is_last_of_original);
     free(p.chosen);
     free(p.needs_base);
     free(p.used);
@@ -503,7 +528,7 @@ int part_prune(int argc, char **argv)
         {"--keep-yearly", NULL, OPTION_NUMBER, &keep[5], "N", "the same for years"},
         OWNER_ROW(&owner_name),
         {"--all", NULL, OPTION_FLAG, &delete_all, NULL, "with --owner: delete all its backups and its archived log"},
-        {"--force", NULL, OPTION_FLAG, &force, NULL, "with --all: go on even if the owner was two owners for a time"},
+        {"--force", NULL, OPTION_FLAG, &force, NULL, "also delete the last backup before a reboot, or with --all an owner that was two"},
         {"--dry-run", NULL, OPTION_FLAG, &dry_run, NULL, "print what would be deleted, but delete nothing"},
     };
     static const struct command_words c = {

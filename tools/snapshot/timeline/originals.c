@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/timestamp.h"
+#include "persistence/restored.h"
 #include "persistence/timeline/copies.h"
 #include "tools/snapshot/timeline/recent.h"
 
@@ -75,4 +76,23 @@ enum err originals_check(const struct catalog *c, size_t owner, const struct unt
         return OK;
     return err_set(ERR_BUSY, MOVED_OR_COPIED ", whose original may still be running: the repository will show that by %s UTC",
                    timestamp_format(round_ms + RECENT_OVERDUE_MS, time));
+}
+
+msec_t originals_moved_ms(const struct catalog *c, const struct catalog_backup *earlier, const struct catalog_backup *later)
+{
+    msec_t last_ms = 0;
+
+    for (size_t *now = later->histories; now < later->histories + later->manifest.count; now++)
+        for (size_t *before = earlier->histories; before < earlier->histories + earlier->manifest.count; before++) {
+            size_t move;
+            msec_t moved_ms;
+
+            if (catalog_root_since_reset(c, *now) != catalog_root_since_reset(c, *before))
+                continue;
+            if ((move = catalog_first_move(c, *now, *before)) == CATALOG_NONE)
+                return 0;
+            moved_ms = restored_moved_at(c->histories[move].replid);
+            last_ms = moved_ms > last_ms ? moved_ms : last_ms;
+        }
+    return last_ms;
 }
