@@ -34,6 +34,7 @@ void role_follow(struct cluster *c, struct node *master)
     if (!stays_in_shard || sync_is_active(c)) {
         memset(c->dropping, 0, sizeof c->dropping);
         c->dropping_count = 0;
+        memset(c->ownership->left, 0, sizeof c->ownership->left);
     }
     memset(c->lost, 0, sizeof c->lost);
     c->any_lost = false;

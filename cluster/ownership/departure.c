@@ -32,8 +32,44 @@ void departure_withdraw(struct cluster *c, const slot_t *slots, size_t count)
             slots_set_departing(c, slots[i], false);
 }
 
+/* ---- On a replica ---- */
+
+void departure_note_left(struct cluster *c, slot_t slot)
+{
+    bit_set(c->ownership->left, slot);
+    c->ownership->left_at = c->now;
+}
+
+static void forget_left(struct cluster *c)
+{
+    memset(c->ownership->left, 0, sizeof c->ownership->left);
+    c->ownership->left_at = 0;
+}
+
+/* The offset must be from a time when the master knew of the loss too. */
+static bool has_caught_up(const struct cluster *c)
+{
+    return c->myself->master != NULL && c->repl_link_up && c->repl_whole && c->repl_offset >= c->myself->master->repl_offset &&
+           c->myself->master->pong_received - c->ownership->left_at > c->config.node_timeout_ms;
+}
+
+static void retain_late_keys(struct cluster *c)
+{
+    for (unsigned s = 0; s < SLOTS && c->ownership->left_at != 0; s++) {
+        if (!bit_get(c->ownership->left, s) || c->owner[s] == NULL || node_same_shard(c->owner[s], c->myself))
+            continue;
+        if (bit_get(c->dropping, s) || bit_get(c->ownership->arriving, s) || ledger_slot_state(c, (slot_t)s) != LEDGER_PLAIN ||
+            cluster_slot_keys(c, (slot_t)s) == 0)
+            continue;
+        slots_set_dropping(c, (slot_t)s, true);
+        slots_set_departing(c, (slot_t)s, true);
+    }
+    forget_left(c);
+}
+
 void departure_on_promotion(struct cluster *c)
 {
+    retain_late_keys(c);
     for (unsigned s = 0; s < SLOTS && c->dropping_count > 0; s++) {
         const struct node *owner = c->owner[s];
 
@@ -43,6 +79,8 @@ void departure_on_promotion(struct cluster *c)
             slots_set_departing(c, (slot_t)s, true);
     }
 }
+
+/* ---- The claim is settled ---- */
 
 static void release(struct cluster *c, slot_t slot)
 {
@@ -118,6 +156,8 @@ void departure_tick(struct cluster *c)
     const struct node *judged = NULL;
     slot_t first, last;
 
+    if (c->ownership->left_at != 0 && has_caught_up(c))
+        forget_left(c);
     if (c->departing_count == 0 || !handover_may_take_epoch(c))
         return;
     for (unsigned next = 0; slots_next_range(c->departing, &next, &first, &last);) {

@@ -23,7 +23,16 @@ void departure_offer(struct cluster *c, const struct node *target, const slot_t 
 /* The job has ended without a claim by its target. Slots that another node has claimed meanwhile remain retained. */
 void departure_withdraw(struct cluster *c, const slot_t *slots, size_t count);
 
-/* On a replica that takes over. It retains what its master had lost, if the new owner's claim is open or that node is failing. */
+/*
+ * This shard has lost a slot. A replica that lags, or a replaced master that becomes one, may still receive keys of the slot, and take over
+ * before it receives their deletion. So the node remembers the slot until it has caught up as a replica, which departure_tick notices.
+ */
+void departure_note_left(struct cluster *c, slot_t slot);
+
+/*
+ * On a replica that takes over. It retains what its master had lost, if the new owner's claim is open, that node is failing, or the keys
+ * have arrived after the claim.
+ */
 void departure_on_promotion(struct cluster *c);
 
 /* Master n itself says that these are its slots, after update_claim. The retained keys of those that it has for sure are deleted. */

@@ -112,17 +112,23 @@ static void set(struct cluster *c, struct node **mark, unsigned *count, struct n
     cluster_changed(c);
 }
 
+static void keep_keys(struct cluster *c, unsigned slot)
+{
+    slots_set_dropping(c, (slot_t)slot, false);
+    bit_clear(c->ownership->left, slot);
+}
+
 static void set_migrating(struct cluster *c, unsigned slot, struct node *to)
 {
-    if (to != NULL)
-        slots_set_dropping(c, (slot_t)slot, false); /* the claim was heard before the stream */
+    if (to != NULL) /* the claim was heard before the stream */
+        keep_keys(c, slot);
     set(c, &c->ownership->inherit.migrating[slot], &c->ownership->inherit.migrating_count, to);
 }
 
 static void set_importing(struct cluster *c, unsigned slot, struct node *from)
 {
     if (from != NULL) { /* the master keeps what it has of a slot that it lost, or whose import as a whole has failed */
-        slots_set_dropping(c, (slot_t)slot, false);
+        keep_keys(c, slot);
         arrival_set(c, (slot_t)slot, false);
     }
     set(c, &c->ownership->inherit.importing[slot], &c->ownership->inherit.importing_count, from);

@@ -14,6 +14,8 @@ struct ownership_state {
     uint8_t free[SLOT_BYTES]; /* DELSLOTS was refused, for nobody owns it: no claim takes it before free_until (update.c, rule 6) */
     msec_t free_until;
     uint8_t forgone[SLOT_BYTES];  /* this node has left it unassigned when it took over, and may still have keys of it */
+    uint8_t left[SLOT_BYTES];     /* this shard has lost it, and keys of it may still be on their way here: departure.h */
+    msec_t left_at;               /* when the last of these was lost; 0: there are none */
     uint8_t arriving[SLOT_BYTES]; /* keys come by an atomic migration: arrival.h */
     unsigned arriving_count;
     uint64_t claim_number; /* of this node's last open claim */

@@ -30,6 +30,7 @@
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
+#include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/ledger_rules.h"
@@ -142,6 +143,9 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
     } else if (owner != c->myself && has_keys && c->ownership->inherit.migrating[slot] == NULL) {
         slots_set_dropping(c, slot, true); /* the master does it, unless this replica must take over before the end */
     }
+    if (owner == claim->my_master && !node_same_shard(claim->s, owner) && c->migrating[slot] == NULL &&
+        c->ownership->inherit.migrating[slot] == NULL)
+        departure_note_left(c, slot);
     if (owner != NULL && owner == claim->my_master) {
         claim->taken++;
         claim->last_taken = slot;

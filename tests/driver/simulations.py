@@ -150,6 +150,9 @@ RUNS = [
     *[Run(f"the slot migrations of seed {seed} keep their promises", f"--moving --seed {seed}")
       for seed in (21024, 22837, 23666, 25933, 26639, 31890, 50403)],
     Run("a replica that takes over just after it has adopted a promotion deletes its surplus keys", "--regions --seed 336"),
+    Run("a replica that takes over deletes the keys of a lost slot that it received after the claim", "--moving --seed 401744"),
+    Run("a replica that takes over deletes the keys of a lost slot that came with a full sync", "--regions --seed 700626"),
+    Run("a former master that takes over again deletes the keys of a slot that its successor has lost", "--regions --seed 700248"),
     Run("a TAKEOVER does not take back a moved slot whose keys were being deleted", "--regions --seed 929"),
     Run("a target whose FINISH is late does not claim slots that the source has taken back", "--moving --seed 1931"),
     Run("a replaced master that has just started claims no slot", "--moving --seed 5615"),
