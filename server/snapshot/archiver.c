@@ -185,6 +185,24 @@ static bool leads_group(const struct archiver *a)
     return view.mode == COMMIT_MASTER && view.open && group_view_own_term(a->node) != 0;
 }
 
+/* A master that is stopping may have ended its term for a successor that then stopped too. */
+static lsn_t last_committed(const struct archiver *a)
+{
+    const struct commit_gate *gate = node_commit_gate(a->node);
+    const lsn_t committed = commit_gate_position(gate);
+
+    return committed == 0 && (node_is_replica(a->node) || atomic_load(&a->finishing)) ? commit_gate_position_as_master(gate) : committed;
+}
+
+/* For the last round of a master that has no lease any more. Committed frames of its own history show that it had one. */
+static bool has_led_group(const struct archiver *a)
+{
+    struct history h;
+
+    wal_history(node_wal(a->node), &h);
+    return atomic_load(&a->finishing) && last_committed(a) > (h.ancestors_count > 0 ? h.ancestors[0].end : 0);
+}
+
 /* The time until which the run is complete. A master must not vouch for a time in which its replica may have taken writes. */
 static msec_t complete_until(const struct archiver *a, const struct round *round)
 {
@@ -202,13 +220,11 @@ static msec_t complete_until(const struct archiver *a, const struct round *round
 static lsn_t await_committed(const struct archiver *a, lsn_t tail)
 {
     struct commit_gate *gate = node_commit_gate(a->node);
-    lsn_t committed;
 
     if (commit_gate_await_copy(gate, (struct commit_ticket){commit_gate_era(gate), tail}, clock_steady_ms() + COMMIT_WAIT_MS) == OK)
         return tail;
     err_clear();
-    committed = commit_gate_position(gate);
-    return committed == 0 && node_is_replica(a->node) ? commit_gate_position_as_master(gate) : committed;
+    return last_committed(a);
 }
 
 static enum err round_run(struct archiver *a, const char *path)
@@ -221,7 +237,7 @@ static enum err round_run(struct archiver *a, const char *path)
 
     if (node_has_bus(a->node) && repl_data_lost(node_replication(a->node))) /* a restore would take its log for the shard's */
         return err_set(ERR_INVALID, "this master has lost data, and archives nothing while it waits for a replica to take over");
-    if (node_is_group(a->node) && !leads_group(a) && !log_has_run(a, &round.end))
+    if (node_is_group(a->node) && !leads_group(a) && !has_led_group(a) && !log_has_run(a, &round.end))
         return ERR_AGAIN; /* a wiped or replaced node's history is not the group's */
     TRY(find_repository(a, path));
     TRY(archiver_notice_loss(a));

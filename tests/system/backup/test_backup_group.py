@@ -169,3 +169,18 @@ def _() -> None:
         equal([(o["group_id"], o["origin"]) for o in owners(repository)], [(old_id, "original"), (group_id(restored), "restored")])
         equal(restored_steps(repository, "--until=latest", f"--owner={old_id}"), ["backed up", "old group"])
         equal(restored_steps(repository, f"--owner={group_id(restored)}"), ["backed up", "new group"])
+
+
+@test("a master that stops after its term has ended archives what it had committed, even if that is its first round")
+def first_round_at_stop() -> None:
+    repository = Repository()
+    with Group(cluster_node_timeout=1000) as group:
+        master = group.wait_healthy()
+        repository.backup(master)
+        write(master, "committed")
+        for node in group.others(master):
+            node.kill()
+        wait_until(lambda: "group_master_ended" in master.log_tail(100), 60, "the master has lost its majority")
+        must(master, "CONFIG", "SET", "archive-repository", repository.path)
+        master.stop()
+    equal(restored_steps(repository, "--until=latest"), ["committed"])
