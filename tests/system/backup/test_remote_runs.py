@@ -2,6 +2,7 @@
 import glob
 import os
 import shutil
+from pathlib import Path
 
 from harness.cluster import Cluster
 from harness.moving_replicas import open_slot
@@ -81,3 +82,18 @@ def _() -> None:
         folder.run("pull", bucket.path, first=True)
         folder.run("push", bucket.path)
         equal(restored_rounds(bucket), 2)
+
+
+@test("push and pull copy the record of a clean stop, and do not miss it in a copy by an earlier version")
+def clean_stop() -> None:
+    with archiving_and_pushed(1) as (_, node, folder, bucket):
+        node.stop()
+        folder.run("push", bucket.path)
+        [path] = glob.glob(folder.path + "/log/*/stopped")
+        record = Path(path).read_bytes()
+        os.unlink(path)
+        folder.run("pull", bucket.path, first=True)
+        equal(Path(path).read_bytes(), record)
+        os.unlink(path)
+        folder.run("push", "--delete", bucket.path)
+        bucket.run("verify")

@@ -9,6 +9,8 @@
 #include "tools/snapshot/repository/pruned.h"
 #include "tools/snapshot/repository/repository.h"
 
+#include <stdio.h>
+
 static const char damaged[] = "is damaged in the source";
 
 static const char *base_name(const struct object *o)
@@ -122,6 +124,12 @@ static const char *run_objection(const struct copy_sides *sides, const struct ob
     return NULL;
 }
 
+/* Only some runs have this file, and an earlier version does not copy it. */
+static bool is_stop(const struct object *o)
+{
+    return strcmp(base_name(o), ARCHIVE_STOPPED_FILE) == 0;
+}
+
 static enum err parse_part_of_run(const struct object *o, struct slice content)
 {
     struct archive_notes notes;
@@ -130,6 +138,12 @@ static enum err parse_part_of_run(const struct object *o, struct slice content)
 
     if (o->kind == KIND_RUN)
         return archive_parse(content, base_name(o), &run);
+    if (is_stop(o)) {
+        char name[OBJECT_NAME_BYTES];
+
+        snprintf(name, sizeof name, "%.*s.run", ARCHIVE_NAME_BYTES, o->name + sizeof ARCHIVE_FOLDER);
+        return archive_parse(content, name, &run);
+    }
     if (strcmp(base_name(o), HISTORY_FILE) == 0)
         return history_parse(content, &history);
     TRY(archive_notes_parse(content, &notes));
@@ -217,7 +231,7 @@ static bool is_lost_part_of_run(const struct copy_sides *sides, const struct obj
 
     if (o->kind == KIND_RUN)
         return listing_of_run(sides->from, o, "/" ARCHIVE_NOTES_FILE) != NULL; /* prune removes them directly after the text */
-    return text != NULL && (o->kind == KIND_HISTORY || is_lost_segment(sides, text, o));
+    return text != NULL && (o->kind == KIND_HISTORY ? !is_stop(o) : is_lost_segment(sides, text, o));
 }
 
 static enum err check_files_of(const struct copy_sides *sides, const struct object *manifest)

@@ -11,6 +11,12 @@ static bool is_notes(const struct object *o)
     return strcmp(strrchr(o->name, '/') + 1, ARCHIVE_NOTES_FILE) == 0;
 }
 
+/* Whether the file may change while the run's segments do not. */
+static bool follows_time(const struct object *o)
+{
+    return o->kind == KIND_RUN || is_notes(o) || strcmp(strrchr(o->name, '/') + 1, ARCHIVE_STOPPED_FILE) == 0;
+}
+
 /* False: the side has no text of that run, or it cannot be read. */
 static bool text_of(const struct copy_sides *sides, const struct listing *side, const struct object *o, struct archive_run *out)
 {
@@ -43,7 +49,7 @@ bool copy_run_is_older(const struct copy_sides *sides, const struct object *o)
 
     if (copy_run_has_less(sides, o))
         return true;
-    if ((o->kind != KIND_RUN && !is_notes(o)) || !text_of(sides, sides->to, o, &theirs))
+    if (!follows_time(o) || !text_of(sides, sides->to, o, &theirs))
         return false;
     if (!text_of(sides, sides->runs, o, &ours))
         return is_notes(o); /* a damaged text is reported when it is to be copied */

@@ -26,7 +26,8 @@ static enum kind kind_of_log(const char *name)
         return strcmp(name + ARCHIVE_NAME_BYTES, ".run") == 0 ? KIND_RUN : KIND_NONE;
     if (run != ARCHIVE_NAME_BYTES)
         return KIND_NONE;
-    if (strcmp(inside + 1, HISTORY_FILE) == 0 || strcmp(inside + 1, ARCHIVE_NOTES_FILE) == 0)
+    if (strcmp(inside + 1, HISTORY_FILE) == 0 || strcmp(inside + 1, ARCHIVE_NOTES_FILE) == 0 ||
+        strcmp(inside + 1, ARCHIVE_STOPPED_FILE) == 0)
         return KIND_HISTORY;
     return segment_name_parse(inside + 1, &generation, &first) ? KIND_SEGMENT : KIND_NONE;
 }

@@ -13,7 +13,7 @@ enum { OBJECT_NAME_BYTES = 160 };
 enum kind {
     KIND_FILE,     /* files/<2>/<id>.<sum> */
     KIND_SEGMENT,  /* log/<run>/<segment> */
-    KIND_HISTORY,  /* log/<run>/history and log/<run>/notes, which changes */
+    KIND_HISTORY,  /* log/<run>/history, and log/<run>/notes and log/<run>/stopped, which change */
     KIND_RUN,      /* log/<run>.run, which changes */
     KIND_MANIFEST, /* snapshots/<name> */
     KIND_NONE,
