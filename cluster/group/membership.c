@@ -137,6 +137,21 @@ static void follow_record(struct cluster *c, const struct sync_record *record)
     role_follow(c, master);
 }
 
+/* A list that lacked a node while its region was active is out of date. It is no decision to remove that node from the standby. */
+static bool is_removed(const struct cluster *c, const struct node *n)
+{
+    return !n->is_unlisted_witness || strcmp(n->region, region_active(c)) == 0;
+}
+
+static void note_unlisted_witnesses(struct cluster *c, const struct sync_record *record)
+{
+    for (size_t i = 1; i < c->node_count; i++) {
+        struct node *n = c->nodes[i];
+
+        n->is_unlisted_witness = !contact_is_listed(c, n) && (n->is_unlisted_witness || sync_record_has_witness(record, n->id));
+    }
+}
+
 static void forget_former_nodes(struct cluster *c, const struct sync_record *record)
 {
     for (size_t i = c->node_count; i-- > 1;) {
@@ -145,7 +160,8 @@ static void forget_former_nodes(struct cluster *c, const struct sync_record *rec
         if (!membership_has_ended(c, n) || sync_record_find(record, n->id) != NULL)
             continue;
         action_log(c, LOG_NOTICE, "Forgot node %s, which is no longer in the group", n->id);
-        removal_add(c, n);
+        if (is_removed(c, n))
+            removal_add(c, n);
         handshake_remove_node(c, n);
         c->group->review_due = true;
     }
@@ -164,6 +180,7 @@ void membership_review(struct cluster *c)
     if (record == NULL)
         return;
     follow_record(c, record);
+    note_unlisted_witnesses(c, record);
     forget_former_nodes(c, record);
 }
 

@@ -127,6 +127,9 @@ struct node {
     uint64_t generation;              /* of its last message; 0 for myself */
     struct node_holdings *holdings;   /* what it has announced; one allocation, freed with the node. NULL: nothing */
 
+    /* Kept by group/. */
+    bool is_unlisted_witness; /* this node's list lacked it when the record last named it */
+
     struct health_contact health;
     struct identity_contact identity;
     struct sync_contact sync;

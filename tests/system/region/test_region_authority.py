@@ -79,6 +79,30 @@ def replaced() -> None:
         equal(ask(r.east[0], "GET", "key"), "west")
 
 
+@test("a group's region with an old group-nodes does not take the standby nodes that it lacks for removed", seconds=240)
+def old_list() -> None:
+    with RegionGroup() as r:
+        promote_west(r)
+        kept = r.west[2]
+        for gone in r.west[:2]:
+            new = r.new_node("west", group_bootstrap="no")
+            new.options["group_nodes"] = [f"{node.region}/{node.address}" for node in r.nodes]
+            tool("replace", kept.address, gone.address, new.start().address)
+            gone.kill()
+            r.west.remove(gone)
+        r.start(r.east)
+        r.wait_caught_up()
+        r.switchover()
+        must(r.masters()[0], "SET", "key", "switched")
+        wait_until(lambda: all("Forgot node" in node.log_tail(1000) for node in r.east), 60, "the east forgets the unlisted nodes")
+        r.wait_caught_up()
+        r.kill(r.east)
+        r.promote()
+        r.start(r.east)
+        wait_until(lambda: all(node.state().get("region_role") == "standby" for node in r.east), 60, "the east becomes the standby")
+        equal(ask(r.masters()[0], "GET", "key"), "switched")
+
+
 @test("a shard whose master and replica both return empty waits, and its standby copy can be promoted")
 def both_empty() -> None:
     with RegionCluster(shards=1, replicas=1) as r:
