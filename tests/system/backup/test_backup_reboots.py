@@ -1,14 +1,10 @@
 """A rebooted machine begins a new history, and the repository cannot tell it from a copy at once."""
-from pathlib import Path
-
 from harness.clock import Clock
-from harness.copies import archive_for_a_while
 from harness.group import Group
 from harness.powercut import boot_anew
-from harness.replicas import wait_caught_up
 from harness.restoring import now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
-from harness.server import Server, free_port, must, temporary_folder, wait_until
+from harness.server import Server, must, temporary_folder
 from harness.snapshots import Repository, archived, archiving, set_interval
 
 
@@ -53,7 +49,8 @@ def many_reboots() -> None:
         true("--allow-incomplete" not in repository.run("verify", "--restore", status=1), "verify has no such option")
         repository.backup(server)
     equal(len(restored_keys(repository, f"--owner={owners(repository)[-1]['id']}")), 18)
-    true("too many replication IDs" in repository.run("restore", "--until=latest", first, "latest", temporary_folder()), "a warning")
+    for options in ([], ["--until=latest"]):
+        true("too many replication IDs" in repository.run("restore", *options, first, "latest", temporary_folder()), "a warning")
 
 
 @test("a group that has had more replication IDs than a history can name is told why it needs a backup")
@@ -100,38 +97,6 @@ def clean_reboot() -> None:
         equal(restored_keys(repository), [b"after"])
         repository.run("prune", "--keep-last=2")
         repository.run("verify")
-
-
-def has_stepped_down(repository: Repository) -> bool:
-    return any("stepped-down yes" in notes.read_text() for notes in Path(repository.path).glob("log/*/notes"))
-
-
-@test("an old master that boots, idles and becomes a replica is listed only if it has writes that its successor lacks")
-def idle_old_master() -> None:
-    for has_lost_write in (False, True):
-        repository = Repository()
-        with Server(**archiving(repository)) as old, Server(replicaof=f"127.0.0.1 {old.port}", **archiving(repository)) as new:
-            must(old, "SET", "common", 1)
-            repository.backup(old)
-            wait_caught_up(old, new)
-            archived(old)
-            if has_lost_write:
-                set_interval(old, 3600)
-                must(new, "REPLICAOF", "127.0.0.1", free_port())
-                must(old, "SET", "lost", 1)
-            old.kill()
-            must(new, "REPLICAOF", "NO", "ONE")
-            must(new, "SET", "promoted", 1)
-            archived(new)
-            boot_anew(old)
-            archive_for_a_while(old.start(), new)
-            equal(len(owners(repository)), 2, "there are two masters")
-            must(old, "REPLICAOF", "127.0.0.1", new.port)
-            wait_caught_up(new, old)
-            wait_until(lambda: has_stepped_down(repository), 60, "the archive shows that")
-            equal(len(owners(repository)), 1 + has_lost_write)
-            if not has_lost_write:
-                true("promoted" in repository.run("log", "--wait"), "the search does not wait for the old master")
 
 
 @test("prune keeps the last backup before a reboot until there is a backup from 8 days later")

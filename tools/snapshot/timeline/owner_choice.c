@@ -104,18 +104,19 @@ static enum err discarded_check(const struct owner_request *q, size_t owner, con
                    c->owners[owner].id, other->id);
 }
 
-/* If the later owner has a backup too, an operator who has named this one has made a choice. */
-static enum err unrelated_check(const struct owner_request *q, size_t owner)
+/* If the later owner has a backup too, an operator who has named this one has made a choice. A backup promises no later writes. */
+enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owner)
 {
     const struct catalog *c = q->catalog;
-    const size_t later = rivals_find_unrelated(c, owner, q->until);
+    const struct until latest = until_time(INT64_MAX);
+    const size_t later = rivals_find_unrelated(c, owner, q->until->wanted ? q->until : &latest);
     enum err e;
 
     if (later == CATALOG_NONE)
         return OK;
     e = err_set(ERR_INVALID, "owner %s may be the same %s as %s and have its later writes, but has had too many replication IDs to tell",
                 c->owners[later].id, c->owners[owner].cluster ? "cluster" : "server", c->owners[owner].id);
-    if (q->options->allow_incomplete || (c->owners[later].newest != NULL && q->options->owner != NULL)) {
+    if (q->options->allow_incomplete || !q->until->wanted || (c->owners[later].newest != NULL && q->options->owner != NULL)) {
         fprintf(stderr, "warning: %s\n", err_text());
         return OK;
     }
@@ -131,7 +132,6 @@ enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
     const struct catalog *c = q->catalog;
     const size_t rival = rivals_find(c, owner, q->until);
 
-    TRY(unrelated_check(q, owner));
     if (q->options->owner != NULL)
         return OK;
     if (rival != CATALOG_NONE) {

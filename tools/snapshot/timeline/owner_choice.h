@@ -27,6 +27,9 @@ enum err owner_choice_make(const struct owner_request *q, size_t *out) WARN_UNUS
 /* For a restore from the archive: fails if another server may have gone on from the same data by that moment. */
 enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner) WARN_UNUSED;
 
+/* Fails or warns if a later owner, whose past the repository does not know, may be the same server or cluster. */
+enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owner) WARN_UNUSED;
+
 /* For a restore of the latest data: fails if a region that does not count has outlived the one that does. */
 enum err owner_choice_check_regions(const struct owner_request *q, size_t owner) WARN_UNUSED;
 
