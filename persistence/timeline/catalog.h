@@ -88,7 +88,7 @@ struct catalog_owner {
     size_t from_history;   /* the one that it ran beside */
     lsn_t from_idle_until; /* up to this position, that one has taken no write since the split */
     bool has_rejoined;     /* its last master has been made a replica */
-    bool is_redundant;     /* it has rejoined, and has neither a backup nor a write that `from` lacks */
+    bool is_redundant;     /* it has ended, and has no data that `from` lacks. Its backups are outdated ones of `from` */
 };
 
 struct catalog_options {
@@ -183,7 +183,13 @@ struct frame;
 enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, lsn_t from,
                         bool (*visit)(void *context, const struct frame *f), void *context) WARN_UNUSED;
 
-/* The time of a run's first change of data from a position on, and after a time. It is 0 if there is none. */
-enum err catalog_first_write(const struct catalog *c, const struct catalog_run *r, lsn_t from, msec_t after_ms, msec_t *out) WARN_UNUSED;
+struct catalog_writes {
+    lsn_t from;
+    msec_t after_ms;
+    bool without_expiries; /* the log does not name them, so no deletion of a key with an expiry time counts */
+};
+
+/* The time of the first of these changes of data in a run. It is 0 if there is none. */
+enum err catalog_first_write(const struct catalog *c, const struct catalog_run *r, struct catalog_writes which, msec_t *out) WARN_UNUSED;
 
 #endif

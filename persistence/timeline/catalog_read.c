@@ -303,27 +303,29 @@ enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, ls
 }
 
 struct write_search {
-    msec_t after_ms, found_ms;
+    struct catalog_writes which;
+    msec_t found_ms;
 };
 
 static bool until_write(void *context, const struct frame *f)
 {
     struct write_search *s = context;
 
-    for (uint32_t i = 0; i < f->effects && f->head.time_ms > s->after_ms; i++) {
+    for (uint32_t i = 0; i < f->effects && f->head.time_ms > s->which.after_ms; i++) {
         struct journal_effect effect = frame_effect(f, i);
+        const bool may_be_expiry = journal_kind_of(&effect) == JOURNAL_KEY && effect.keys < 0 && effect.expires < 0;
 
-        if (journal_kind_of(&effect) != JOURNAL_MARK)
+        if (journal_kind_of(&effect) != JOURNAL_MARK && !(s->which.without_expiries && may_be_expiry))
             s->found_ms = f->head.time_ms;
     }
     return s->found_ms == 0;
 }
 
-enum err catalog_first_write(const struct catalog *c, const struct catalog_run *r, lsn_t from, msec_t after_ms, msec_t *out)
+enum err catalog_first_write(const struct catalog *c, const struct catalog_run *r, struct catalog_writes which, msec_t *out)
 {
-    struct write_search s = {.after_ms = after_ms};
+    struct write_search s = {.which = which};
 
-    TRY(catalog_frames(c, r, from, until_write, &s));
+    TRY(catalog_frames(c, r, which.from, until_write, &s));
     *out = s.found_ms;
     return OK;
 }

@@ -22,15 +22,16 @@ static bool is_elected_master(const struct catalog_history *h)
     return notes != NULL && (notes->group[0] != '\0' || (notes->node[0] != '\0' && notes->changes.count > 0));
 }
 
-/* A master that has stepped down without a failover has met one that had replaced it. */
-static bool has_given_way(const struct catalog *c, size_t history)
+/* A master that has stepped down without a failover has met one that had replaced it. rival: that one; CATALOG_NONE: it is not known. */
+static bool has_given_way(const struct catalog *c, size_t history, size_t rival)
 {
     const struct catalog_history *h = &c->histories[history];
 
     if (h->last_run == NULL || !h->last_run->notes.stepped_down)
         return false;
-    for (const struct catalog_history *next = c->histories; next < c->histories + c->history_count; next++)
-        if (next->started_ms + COPIES_OVERLAP_MS_MIN >= h->seen_ms && catalog_seen_ancestor(c, next) == history)
+    for (size_t i = 0; i < c->history_count; i++)
+        if (i != rival && c->histories[i].started_ms + COPIES_OVERLAP_MS_MIN >= h->seen_ms &&
+            catalog_seen_ancestor(c, &c->histories[i]) == history)
             return false;
     return true;
 }
@@ -44,7 +45,7 @@ bool copies_has_served(const struct catalog_history *h)
 /* The successor of a failover may not have archived yet. So a master has given way only to one that has outlived it for long enough. */
 bool copies_gave_way_to(const struct catalog *c, size_t history, size_t other)
 {
-    return has_given_way(c, history) && catalog_line_seen_ms(c, other) > c->histories[history].seen_ms + COPIES_OVERLAP_MS_MIN;
+    return has_given_way(c, history, other) && catalog_line_seen_ms(c, other) > c->histories[history].seen_ms + COPIES_OVERLAP_MS_MIN;
 }
 
 static bool was_in_office_beside(const struct catalog *c, size_t history, size_t other)
@@ -288,7 +289,7 @@ static bool mark_if_outdated(const struct outdated *o, size_t history)
 
     if (!restored_is_marked_moved(moved->replid) && moved->group_id == NULL) /* a promoted replica may lag, except in a group */
         return false;
-    if (original == CATALOG_NONE || !copies_has_served(moved) || has_given_way(c, history))
+    if (original == CATALOG_NONE || !copies_has_served(moved) || has_given_way(c, history, CATALOG_NONE))
         return false;
     if (move_since(c, original, since_ms) != CATALOG_NONE) /* the original has just been rebooted itself */
         since_ms = c->histories[original].seen_ms + 1;

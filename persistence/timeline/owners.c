@@ -28,6 +28,7 @@
 #include <stdlib.h>
 
 enum { SWITCH_MS_MAX = 2000 }; /* for which both are masters in a planned switch by two REPLICAOF commands */
+enum { STRAY_MS_MAX = 3600 * 1000 }; /* an old master that takes writes for longer may have had the real data */
 
 struct grouping {
     struct catalog *c;
@@ -103,10 +104,10 @@ static void join_nodes_without_slots(struct grouping *g)
 /* ---- Successors ---- */
 
 /*
- * The time of a history's first archived write after a position and a time; 0 if there is none. A damaged segment counts as a write at the
+ * The time of the first of these writes in a history's archive; 0 if there is none. A damaged segment counts as a write at the
  * end of its run, so that it spoils only the restores that need it. A run without notes cannot even be placed in time then.
  */
-static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t after_ms)
+static msec_t first_of(struct grouping *g, size_t history, struct catalog_writes which)
 {
     msec_t found_ms = 0;
 
@@ -114,15 +115,26 @@ static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t
         const struct catalog_run *r = &g->c->runs[i];
         enum err e;
 
-        if (r->history != history || r->run.reached_ms <= after_ms || g->failure != OK)
+        if (r->history != history || r->run.reached_ms <= which.after_ms || g->failure != OK)
             continue;
-        e = catalog_first_write(g->c, r, from, after_ms, &found_ms);
+        e = catalog_first_write(g->c, r, which, &found_ms);
         if (e != OK)
             found_ms = r->run.reached_ms;
         if (e == ERR_IO || !r->noted)
             g->failure = e;
     }
     return found_ms;
+}
+
+static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t after_ms)
+{
+    return first_of(g, history, (struct catalog_writes){.from = from, .after_ms = after_ms});
+}
+
+/* Keys also expire on an old master that no client uses. */
+static bool has_served_writes(struct grouping *g, size_t history, lsn_t from, msec_t after_ms)
+{
+    return first_of(g, history, (struct catalog_writes){.from = from, .after_ms = after_ms, .without_expiries = true}) != 0;
 }
 
 /* The first sign of a master may be from after it had been replaced, as when prune has deleted its earlier backups. */
@@ -210,7 +222,8 @@ static bool has_later_successor(const struct catalog *c, size_t history)
 /*
  * In a failover the old master may live a little longer, but it takes no more writes and soon ends or steps down. It runs side by side with
  * the new one if it has data that the new one lacks in a backup, or if it goes on writing. Unless it has stepped down, it is enough
- * that it has any writes that the new one lacks, or that it stays for most of the new one's life.
+ * that it has any writes that the new one lacks, or that it stays for most of the new one's life. An operator who soon makes it a replica
+ * has given up the writes of clients that had strayed there.
  */
 static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 {
@@ -223,13 +236,15 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
         return true;
     if (!overlap(old, young))
         return false;
-    if (first_write(g, earlier, branch, young->started_ms) != 0)
+    if (old->seen_ms - young->started_ms < STRAY_MS_MAX && copies_gave_way_to(g->c, earlier, later))
+        return false;
+    if (has_served_writes(g, earlier, branch, young->started_ms))
         return true;
     if (old->last_run != NULL && old->last_run->notes.stepped_down)
         return false;
     if (has_later_successor(g->c, earlier))
         return true;
-    return first_write(g, earlier, branch, 0) != 0 || old->seen_ms - young->started_ms > young->seen_ms - old->seen_ms;
+    return has_served_writes(g, earlier, branch, 0) || old->seen_ms - young->started_ms > young->seen_ms - old->seen_ms;
 }
 
 /* The history that order[at] would succeed: of the server that it has most in common with, the one that started last before it. */
@@ -354,7 +369,7 @@ static lsn_t idle_until(struct grouping *g, size_t earlier, size_t later)
     const struct catalog_run *last = g->c->histories[earlier].last_run;
     const lsn_t branch = catalog_branch(g->c, earlier, later);
 
-    if (last == NULL || last->run.reached < branch || first_write(g, earlier, branch, g->c->histories[later].started_ms) != 0)
+    if (last == NULL || last->run.reached < branch || has_served_writes(g, earlier, branch, g->c->histories[later].started_ms))
         return branch;
     return last->run.reached;
 }
@@ -415,13 +430,27 @@ static void owner_name_by_group(struct catalog *c, struct catalog_owner *o)
     memcpy(o->id, o->group_id, CATALOG_OWNER_ID_BYTES);
 }
 
+/* A promoted replica that goes on after its old master has ended may be its successor rather than an experiment. */
+static bool has_survived_master(const struct catalog *c, const struct catalog_owner *o)
+{
+    const struct catalog_owner *old = &c->owners[o->from];
+    const struct catalog_run *last = c->histories[o->from_history].last_run;
+
+    if (last == NULL || !o->wrote || o->has_rejoined || !catalog_descends(c, o->first_history, o->from_history, &(lsn_t){0}) ||
+        catalog_first_move(c, o->first_history, o->from_history) != CATALOG_NONE)
+        return false;
+    return generations_outlives(c, o->from, o->seen_ms, old->seen_ms) ||
+           (last->run.reached_ms >= old->seen_ms && copies_gave_way_to(c, o->from_history, o->first_history));
+}
+
 /* A promoted copy of the standby looks just like a real standby that was rebooted before its promotion. */
 static bool may_be_original(const struct catalog *c, const struct catalog_owner *copy)
 {
     const struct catalog_history *first = &c->histories[copy->first_history];
 
-    return copy_sides_is_undecided(c, first->side) ||
-           (first->side != c->histories[copy->from_history].side && generations_differ(&c->histories[copy->from_history], first));
+    if (first->side == c->histories[copy->from_history].side)
+        return has_survived_master(c, copy) || copy_sides_is_undecided(c, first->side);
+    return generations_differ(&c->histories[copy->from_history], first) || copy_sides_is_undecided(c, first->side);
 }
 
 /* If either of two owners may be the original, the id that they had in common names neither. */
@@ -441,20 +470,6 @@ static void owner_find_twin(struct catalog *c, size_t copy)
                CATALOG_OWNER_ID_BYTES);
     }
     c->owners[o->from].twin = copy;
-}
-
-/* An old master that was rebooted has a history of its own, even if it only idled until it was made a replica. */
-static bool is_redundant(struct grouping *g, size_t owner)
-{
-    const struct catalog *c = g->c;
-    const struct catalog_owner *o = &c->owners[owner];
-
-    if (!o->has_rejoined || o->wrote || o->newest != NULL)
-        return false;
-    for (size_t i = 0; i < c->history_count; i++)
-        if (c->histories[i].owner == owner && first_write(g, i, catalog_branch(c, i, o->from_history), 0) != 0)
-            return false;
-    return true;
 }
 
 static void owners_make(struct grouping *g, const size_t *order, size_t count)
@@ -489,11 +504,47 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
                 c->owners[b->owner].newest = b;
             c->owners[b->owner].cluster = b->manifest.cluster;
         }
-    for (struct catalog_owner *o = c->owners; o < c->owners + c->owner_count; o++) {
-        o->is_redundant = is_redundant(g, (size_t)(o - c->owners));
+    for (struct catalog_owner *o = c->owners; o < c->owners + c->owner_count; o++)
         if (o->group_id != NULL && o->origin != CATALOG_DISCARDED)
             owner_name_by_group(c, o);
+}
+
+/* An old master that was rebooted has a history of its own, even if it only idled until it was stopped or made a replica. */
+static bool is_redundant(struct grouping *g, size_t owner)
+{
+    const struct catalog *c = g->c;
+    const struct catalog_owner *o = &c->owners[owner];
+
+    if (o->origin != CATALOG_SPLIT || o->from == CATALOG_NONE || o->cluster || o->group_id != NULL || !catalog_archives(c, owner))
+        return false;
+    if (catalog_descends(c, o->first_history, o->from_history, &(lsn_t){0})) /* then it is the later master */
+        return false;
+    if (!o->has_rejoined && !generations_outlives(c, owner, c->owners[o->from].seen_ms, o->seen_ms))
+        return false;
+    for (size_t i = 0; i < c->history_count; i++) {
+        const lsn_t branch = catalog_branch(c, i, o->from_history);
+
+        if (c->histories[i].owner == owner && (has_served_writes(g, i, branch, 0) || has_backup_beyond(c, i, branch, 0)))
+            return false;
     }
+    return true;
+}
+
+static void fold_if_redundant(struct grouping *g, size_t owner)
+{
+    struct catalog *c = g->c;
+    struct catalog_owner *o = &c->owners[owner];
+
+    if (o->twin != CATALOG_NONE || !is_redundant(g, owner))
+        return;
+    o->is_redundant = true;
+    o->wrote = false;
+    o->newest = NULL;
+    for (struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        if (b->damage == NULL && b->owner == owner) {
+            b->owner = o->from;
+            b->outdated = b->superseded = true;
+        }
 }
 
 static void group_all(struct grouping *g, const size_t *order, size_t count)
@@ -531,6 +582,8 @@ enum err owners_assign(struct catalog *c)
     do /* a second promotion with the same number joins its real owner only when the first is out of the way */
         group_all(&g, order, count);
     while (discarded_find(c) || copy_promoted_find(c) || copy_backups_find(c) || copies_find_outdated(c, has_writes_after, &g));
+    for (size_t i = 0; i < c->owner_count; i++)
+        fold_if_redundant(&g, i);
     free(g.group);
     free(g.beside);
     free(g.overlaps);

@@ -52,7 +52,7 @@ static enum err note_rival(const struct catalog *c, const struct catalog_run *ri
     enum err e = catalog_position_at(c, rival, promoted_ms, &from);
 
     if (e == OK)
-        e = catalog_first_write(c, rival, from, promoted_ms, &written_ms);
+        e = catalog_first_write(c, rival, (struct catalog_writes){.from = from, .after_ms = promoted_ms}, &written_ms);
     if (written_ms == 0)
         written_ms = r->run.reached_ms + 1;
     if (r->removed_ms == 0 || written_ms < r->removed_ms)
