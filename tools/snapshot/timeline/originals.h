@@ -19,8 +19,8 @@ enum err originals_read_catalog(struct stored r, struct catalog_options o, const
 enum err originals_check(const struct catalog *c, size_t owner, const struct until *u) WARN_UNUSED;
 
 /*
- * When the data folders of all nodes had been moved or rebooted between two backups of one owner; 0: not all were. The later backup may then
- * be of a copy, whose original has not been backed up since.
+ * When the data folders of all nodes had been moved or rebooted between two backups of one owner; 0: not all were. The later backup may
+ * then be of a copy, whose original has not been backed up since.
  */
 msec_t originals_moved_ms(const struct catalog *c, const struct catalog_backup *earlier, const struct catalog_backup *later);
 
