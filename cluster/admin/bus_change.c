@@ -3,11 +3,13 @@
  *
  * (1) All nodes have saved a step before any takes the next. So any two nodes can connect at any time, even if one of them restarts.
  * (2) A node that has the final settings keeps them. A repeated run therefore never opens a bus again.
+ * (3) A new secret opens no node that is closed. A node without a secret is cut off from those already, and anybody may have met it.
  */
 #include "cluster/admin/bus_change.h"
 
 #include "base/alloc.h"
 #include "cluster/admin/info_text.h"
+#include "cluster/admin/node_table.h"
 #include "cluster/admin/waiter.h"
 #include "cluster/model/bus_secret.h"
 
@@ -134,8 +136,67 @@ static void append_accepted(struct buf *list, const char *secret)
     buf_append_byte(list, '"');
 }
 
+static bool is_closed(const struct member *m)
+{
+    const char *accepted = setting_of(m, "cluster-secret-accept");
+
+    return !setting_is(m, "cluster-secret", "") && (accepted == NULL || strstr(accepted, BUS_SECRET_NONE) == NULL);
+}
+
+static enum err read_view(const struct run *r, const struct member *m, struct node_table *view)
+{
+    struct answer nodes, standby;
+    enum err e;
+
+    TRY(ADMIN_ASK(r->admin, m->address, &nodes, "CLUSTER", "NODES"));
+    e = node_table_read_nodes(view, buf_slice(&nodes.text));
+    answer_free(&nodes);
+    TRY(e);
+    TRY(ADMIN_ASK(r->admin, m->address, &standby, "INFO", "standby"));
+    e = node_table_read_standby(view, buf_slice(&standby.text), r->admin->tls);
+    answer_free(&standby);
+    return e;
+}
+
+static enum err require_known(const struct run *r, const struct member *open, const struct node_table *trusted)
+{
+    struct node_table *view = xcalloc(1, sizeof *view);
+    enum err e = read_view(r, open, view);
+
+    for (const struct node_row *row = view->rows; e == OK && row < view->rows + view->count; row++)
+        if (node_table_find(trusted, row->id) == NULL)
+            e = err_set(ERR_INVALID,
+                        "%s has no secret and knows %s, which the other nodes do not know. If that is no member, stop it, and run "
+                        "CLUSTER FORGET %s on the node without a secret",
+                        NET_ENDPOINT_TEXT(open->address), NET_ENDPOINT_TEXT(&row->endpoint), row->id);
+    node_table_fini(view);
+    free(view);
+    return e;
+}
+
+/* Rule 3. Gossip would make a stranger a member, and the next change would give it the secret. */
+static enum err require_no_strangers(const struct run *r)
+{
+    const struct member *closed = r->members;
+    struct node_table *trusted;
+    enum err e;
+
+    while (closed < r->end && !is_closed(closed))
+        closed++;
+    if (closed == r->end || r->change->is_group)
+        return OK;
+    trusted = xcalloc(1, sizeof *trusted);
+    e = read_view(r, closed, trusted);
+    for (const struct member *m = r->members; m < r->end && e == OK; m++)
+        if (setting_is(m, "cluster-secret", ""))
+            e = require_known(r, m, trusted);
+    node_table_fini(trusted);
+    free(trusted);
+    return e;
+}
+
 /* After an interrupted change, more than one secret is in use. */
-static enum err list_secrets(const struct run *r, const char *wanted, struct buf *list)
+static enum err list_secrets(const struct run *r, const char *wanted, bool stays_closed, struct buf *list)
 {
     const char *secrets[BUS_SECRET_ACCEPTED_MAX] = {wanted};
     size_t count = 1;
@@ -151,8 +212,10 @@ static enum err list_secrets(const struct run *r, const char *wanted, struct buf
         if (i == count)
             secrets[count++] = setting_of(m, "cluster-secret");
     }
+    buf_clear(list);
     for (size_t i = 0; i < count; i++)
-        append_accepted(list, secrets[i]);
+        if (!stays_closed || secrets[i][0] != '\0')
+            append_accepted(list, secrets[i]);
     buf_append_byte(list, '\0');
     return OK;
 }
@@ -168,12 +231,18 @@ static enum err change_secret(const struct run *r, const char *secret, struct bu
     }
     if (is_done)
         return OK;
-    TRY(list_secrets(r, secret, accepted));
+    TRY(list_secrets(r, secret, false, accepted)); /* too many are refused before the first step */
+    if (on)
+        TRY(require_no_strangers(r));
     for (const struct member *m = r->members; m < r->end; m++) /* an interrupted change may have left links with yet another secret */
         if (await_links(r, m) == ERR_CLOSED)
             return ERR_CLOSED;
     r->change->announce(on ? "Let all nodes accept the new secret." : "Let all nodes accept links without a secret.");
-    TRY(set_on_all(r, "cluster-secret-accept", (const char *)accepted->data));
+    for (const struct member *m = r->members; m < r->end; m++) {
+        TRY(list_secrets(r, secret, on && is_closed(m), accepted));
+        if (!m->is_done)
+            TRY(set_on(r, m, "cluster-secret-accept", (const char *)accepted->data));
+    }
     r->change->announce(on ? "Renew all links with the new secret." : "Renew all links without a secret.");
     TRY(switch_all(r, "cluster-secret", secret));
     r->change->announce(on ? "Refuse links without the new secret." : "Remove the old secret.");

@@ -12,6 +12,7 @@ struct bus_change {
     const struct admin *admin;
     const struct net_endpoint *nodes; /* all nodes, including witnesses and a standby region */
     size_t count;
+    bool is_group;                      /* only listed nodes can have joined */
     bool simulate;                      /* only check the nodes, and announce the steps */
     void (*announce)(const char *step); /* called before each step */
     bool *is_undoing;                   /* optional: true while calls must work although the caller has cancelled the change */

@@ -76,6 +76,7 @@ static enum err change(struct rollout *r, const struct subject *subject, const c
     TRY(read_nodes(r));
     TRY(require_lasting(r, subject));
     TRY(rollout_prepare(r));
+    c.is_group = r->settings.census->kind == CENSUS_GROUP;
     c.nodes = nodes = xcalloc(r->settings.count, sizeof *nodes);
     for (; c.count < r->settings.count; c.count++)
         nodes[c.count] = r->settings.nodes[c.count].node->endpoint;

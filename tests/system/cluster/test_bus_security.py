@@ -185,6 +185,27 @@ def _() -> None:
         wait_connected(c.nodes)
 
 
+@test("a new secret reaches a node that has lost its own, but neither opens the others nor admits a stranger that it has met")
+def lost_secret() -> None:
+    with cluster(cluster_secret=FIRST) as c, Server(cluster=True) as stranger:
+        seed, closed, forgetful = c.nodes[0].address, c.nodes[:2], c.nodes[2]
+        must(forgetful, "CONFIG", "SET", "cluster-secret", "")
+        must(stranger, "CLUSTER", "MEET", "127.0.0.1", forgetful.port)
+        name = must(stranger, "CLUSTER", "MYID")
+        wait_until(lambda: name in must(forgetful, "CLUSTER", "NODES"), 60, "the open node knows the stranger")
+        for address in (seed, forgetful.address):
+            says(tool("secret", address, "set", SECOND, status=1), f"knows {stranger.address}")
+        stranger.kill()
+        must(forgetful, "CLUSTER", "FORGET", name)
+        with ThreadPoolExecutor() as pool:
+            change = pool.submit(tool, "secret", seed, "set", SECOND)
+            while not change.done():
+                equal(field(closed, "bus_open"), {"0"})
+            change.result()
+        wait_connected(c.nodes)
+        equal(field(c.nodes, "bus_secret"), {"on"})
+
+
 @test("unusable secrets, a Redis node and a missing node are refused before anything changes")
 def _() -> None:
     with cluster(binaries=[None, None, REDIS]) as c:
