@@ -243,6 +243,23 @@ def _() -> None:
         subprocess.run(["umount", "-l", small], check=False)
 
 
+@test("a repository on a full disk is restored into a running server")
+def from_full_disk() -> None:
+    need_tool()
+    small = small_disk(8)
+    try:
+        repository = Repository()
+        repository.path = os.path.join(small, "backups")
+        with Server() as node, Server() as target, node.connect() as source, target.connect() as restored:
+            source.must("SET", "key", "value")
+            repository.backup(node)
+            subprocess.run(["dd", "if=/dev/zero", f"of={small}/filler"], capture_output=True, check=False)
+            repository.run("restore", "--into-empty", f"--port={target.port}", "latest")
+            equal(restored.must("GET", "key"), b"value")
+    finally:
+        subprocess.run(["umount", "-l", small], check=False)
+
+
 @test("prune keeps what its rules name, and every file that is still needed")
 def _() -> None:
     need_tool()

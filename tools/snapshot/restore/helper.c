@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -203,16 +204,15 @@ void helper_stop(struct helper *h)
     free(h);
 }
 
-enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], struct helper **out)
+/* parent: as for helper_folder. */
+static enum err open_node_in(const char *parent, const struct helper_data *d, char dir[VFS_PATH_MAX], struct helper **out)
 {
     const struct helper_options o = {.program = d->program, .dir = dir, .databases = d->source->databases};
     struct progress progress = {.what = "opening"};
     const struct place p = {.repository = d->repository, .source = d->source, .slots = d->slots, .link = true, .progress = &progress};
-    char parent[VFS_PATH_MAX];
     enum err e;
 
-    vfs_path(parent, repository_path(d->repository), "unfinished");
-    TRY(helper_folder(repository_is_plain_folder(d->repository) ? parent : NULL, dir)); /* never in clear beside what is encrypted */
+    TRY(helper_folder(parent, dir));
     progress_start(&progress);
     e = place_node(&p, dir);
     (void)progress_stop(&progress);
@@ -226,4 +226,29 @@ enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], s
         return err_set(e, "%s", text);
     }
     return OK;
+}
+
+/* The server's own error does not tell a full disk from other failures of its start. */
+static bool may_be_full(const char *folder, enum err e)
+{
+    enum { START_BYTES = 64 << 20 };
+    struct statvfs disk;
+
+    return e == ERR_NO_SPACE || (statvfs(folder, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < START_BYTES);
+}
+
+/* Beside the repository, files can be linked instead of copied. But nothing is put there in clear if it is encrypted. */
+enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], struct helper **out)
+{
+    char parent[VFS_PATH_MAX];
+
+    vfs_path(parent, repository_path(d->repository), "unfinished");
+    if (repository_is_plain_folder(d->repository)) {
+        const enum err e = open_node_in(parent, d, dir, out);
+
+        if (e == OK || !may_be_full(parent, e))
+            return e;
+        fprintf(stderr, "the repository's disk is full: unpacking in %s\n", scratch_folder());
+    }
+    return open_node_in(NULL, d, dir, out);
 }
