@@ -51,7 +51,7 @@ struct claims {
     struct cursor *cursors; /* by run */
     msec_t time_ms;
     struct claim best[SLOTS];
-    bool importer_ended[SLOTS]; /* a run that was importing the slot ends before the moment */
+    bool importer_ended[SLOTS]; /* a run that was importing the slot has not reached the moment yet */
     uint8_t importers[SLOTS];   /* how many result.importers has; one more than fit: too many */
     struct slot_owners result;
     struct lacks *lacks;
@@ -170,6 +170,17 @@ static void importer_add(struct claims *c, unsigned slot, size_t history)
         c->importers[slot]++;
 }
 
+/* A successor that knows of an import claims the slot itself. If it does not, no later round will close the gap. */
+static bool may_archive_more(const struct claims *c, const struct catalog_run *r)
+{
+    for (const struct catalog_run *next = c->catalog->runs; next < c->catalog->runs + c->catalog->run_count; next++)
+        if (next->history != r->history && catalog_began_with_slots(next) && next->notes.changes.all[0].time_ms <= c->time_ms &&
+            reaches(c, next->run.reached_ms) && c->catalog->histories[next->history].owner == c->catalog->histories[r->history].owner &&
+            catalog_descends(c->catalog, next->history, r->history, &(lsn_t){0}))
+            return false;
+    return true;
+}
+
 static void run_claims(struct claims *c, const struct catalog_run *r, const struct cursor *at)
 {
     const struct archive_changes *changes = &r->notes.changes;
@@ -189,7 +200,7 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
         if (last->state == ARCHIVE_SLOT_IMPORTING) {
             if (alive)
                 importer_add(c, slot, r->history);
-            else
+            else if (may_archive_more(c, r))
                 c->importer_ended[slot] = true;
             continue;
         }
@@ -458,7 +469,8 @@ static void slot_settle(struct claims *c, unsigned slot)
         lack_add(c->lacks, slot, LACK_NO_OWNER, "slot %u was being moved key by key to more than %d masters", slot, SLOT_IMPORTERS_MAX);
     else if (c->result.is_open[slot] && c->importers[slot] == 0)
         lack_add(c->lacks, slot, c->importer_ended[slot] ? LACK_NOT_YET : LACK_NO_OWNER,
-                 "slot %u was being moved key by key to a master whose log of that time is not archived", slot);
+                 "slot %u was being moved key by key to a master that was not importing it, or whose log of that time is not archived",
+                 slot);
 }
 
 /* A backup of a replaced master does not end a gap. */

@@ -4,9 +4,10 @@ import pathlib
 import time
 
 from harness.cluster import Cluster
+from harness.in_sync import ask
 from harness.moving import finished, start
 from harness.moving_replicas import SLOT, add_replica, open_slot
-from harness.restoring import KEYS, now, restored_content
+from harness.restoring import KEYS, now, refusal_of_latest, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, set_interval
@@ -30,6 +31,26 @@ def _() -> None:
         archived(*cluster.nodes)
     for until in ("latest", "all"):
         equal(sorted(restored_content(repository, f"--until={until}")), [b"{b}0", b"{b}1", b"{b}2"], until)
+
+
+@test("a key-by-key move whose target is replaced by a replica that knows nothing of it is a gap, not the end of the archive")
+def import_forgotten() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        source, target, other = cluster.nodes
+        replica = add_replica(cluster, target, **archiving(repository))
+        repository.backup(source)
+        replica.kill()
+        open_slot(cluster, source, target)
+        archived(source, target)
+        target.kill()
+        replica.start()
+        wait_until(lambda: ask(replica, "CLUSTER", "FAILOVER", "TAKEOVER") == "OK", 60, "the replica takes over")
+        wait_until(lambda: replica.info("replication")["role"] == "master", 60, "it is a master")
+        archived(replica)
+        archived(source, replica, other)
+        archived(source, replica, other)
+        true("not importing it" in refusal_of_latest(repository, "--until=latest"), "it does not go back to before the failover")
 
 
 @test("a restore warns of keys that an abandoned move has left on its target, and takes them if it is asked to")
