@@ -25,6 +25,7 @@
 #include <stdlib.h>
 
 enum { PART_BYTES = 16 << 20, LOOK_MS = 1000, COMMIT_WAIT_MS = 1000 };
+enum { RETRY_MS = 5000 }; /* a master that stays silent for longer soon counts as stopped (tools/snapshot/timeline/originals.h) */
 
 /* What a round archives. */
 struct round {
@@ -307,15 +308,25 @@ static uint64_t group_members(const struct archiver *a)
     return digest;
 }
 
+static uint64_t resyncs(const struct archiver *a)
+{
+    return watch_gauge(node_watch(a->node), "resyncs");
+}
+
 /*
- * A change of slots is archived at the next look: until then no restore knows who owns them. So is a new member of a group, which could not
- * archive the log from before its full sync if it took over.
+ * A change of slots is archived at the next look: until then no restore knows who owns them. So is a new member of a group, and any replica
+ * after a full sync or a rewind: it could not archive the log from before that if it took over.
  */
 static bool is_due(const struct archiver *a)
 {
-    return (a->error[0] == '\0' && (slot_record_has_news(record_of(a)) || group_members(a) != a->members)) ||
-           clock_steady_ms() - a->tried_ms >= config_int(node_config(a->node), "archive-interval") * 1000 ||
-           (a->error[0] == '\0' && a->run.replid[0] != '\0' && wal_tail(node_wal(a->node)) - a->run.reached > PART_BYTES);
+    const msec_t waited_ms = clock_steady_ms() - a->tried_ms;
+
+    if (waited_ms >= config_int(node_config(a->node), "archive-interval") * 1000)
+        return true;
+    if (a->error[0] != '\0')
+        return waited_ms >= RETRY_MS;
+    return slot_record_has_news(record_of(a)) || group_members(a) != a->members || resyncs(a) != a->resyncs ||
+           (a->run.replid[0] != '\0' && wal_tail(node_wal(a->node)) - a->run.reached > PART_BYTES);
 }
 
 static void look(struct archiver *a, bool at_once)
@@ -337,6 +348,7 @@ static void look(struct archiver *a, bool at_once)
         archiver_notice_history(a, &h);
         a->tried_ms = clock_steady_ms();
         a->members = group_members(a);
+        a->resyncs = resyncs(a);
         err_clear();
         e = round_run(a, repository);
         if (e == ERR_AGAIN)

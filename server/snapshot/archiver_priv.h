@@ -39,6 +39,7 @@ struct archiver {
     char foreign[HISTORY_ID_BYTES + 1]; /* a history whose archive is not this log's; "": none */
     msec_t tried_ms;
     uint64_t members; /* of its group, at that time: a digest of their ids */
+    uint64_t resyncs; /* of its replicas, by that time */
     /* Under lock */
     pthread_mutex_t lock;
     pthread_cond_t on_finished;

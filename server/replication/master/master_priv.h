@@ -52,6 +52,7 @@ struct repl_master {
     /* Any thread */
     atomic_bool getack_wanted; /* somebody waits for ACKs: the next round asks for them */
     _Atomic uint64_t output_bytes, sync_full, sync_partial_ok, sync_partial_err;
+    _Atomic uint64_t resyncs; /* full syncs and rewinds that a replica has completed */
 };
 
 static inline struct audience *audience_of(const struct repl *r, const struct replica *p)

@@ -74,6 +74,7 @@ void repl_master_add_gauges(struct repl *r)
     watch_gauge_add(w, "sync_full", repl_read_counter, &r->master->sync_full);
     watch_gauge_add(w, "sync_partial_ok", repl_read_counter, &r->master->sync_partial_ok);
     watch_gauge_add(w, "sync_partial_err", repl_read_counter, &r->master->sync_partial_err);
+    watch_gauge_add(w, "resyncs", repl_read_counter, &r->master->resyncs);
     watch_gauge_add(w, "total_net_repl_output_bytes", repl_read_counter, &r->master->output_bytes);
 }
 

@@ -122,6 +122,7 @@ static enum err acknowledge(struct repl *r, struct call *c, const struct repl_ac
     if (p->wants_ack) {
         p->wants_ack = false;
         p->state = REPLICA_ONLINE;
+        atomic_fetch_add(&r->master->resyncs, 1);
         background_wake(r->list.feed_thread);
     }
     repl_wait_look(r);

@@ -123,3 +123,13 @@ def _() -> None:
         node.start()
         wait_until(lambda: "that this node lacks" in node.info("archive")["archive_last_error"], 30, "the node refuses")
     equal(segments(repository), wanted)
+
+
+@test("a round that has failed is repeated long before archive-interval is over")
+def early_retry() -> None:
+    repository = Repository()
+    with Server(**archiving(repository) | {"archive-interval": "3600"}) as node:
+        wait_until(lambda: node.info("archive")["archive_last_error"] != "", 60, "the repository does not exist yet")
+        with Server() as other:
+            repository.backup(other)
+        wait_until(lambda: node.info("archive")["archive_last_error"] == "", 60, "the next attempt succeeds")

@@ -299,6 +299,20 @@ def _() -> None:
         equal(snapshots.digest(restored), wanted)
 
 
+@test("a master archives its log when a replica has rewound, because that one could not do it in its place")
+def archived_after_rewind() -> None:
+    snapshots.need_tool()
+    repository = snapshots.Repository()
+    with pair() as (old, new):
+        repository.backup(old)
+        diverge(old, new, writes("SET lost 1"))
+        run(new, writes(("CONFIG", "SET", "archive-repository", repository.path)))
+        snapshots.set_interval(new, 3600)
+        run(new, writes("SET unarchived 1"))
+        rejoin(old, new)
+        wait_until(lambda: new.info("archive")["archive_lag_bytes"] == "0", 60, "the log before the rewind is archived")
+
+
 @test("in a cluster, a master that was replaced while it was down rewinds when it returns", seconds=240)
 def _() -> None:
     if subject_is_redis():
