@@ -81,6 +81,18 @@ static bool has_active_region_gone_on(const struct catalog *c, size_t promoted)
     return has_gone_on;
 }
 
+/* The real standby may have been promoted before the active region could show that it had gone on. */
+static bool is_promoted_again(const struct catalog *c, size_t promoted)
+{
+    const struct catalog_history *first = &c->histories[promoted];
+
+    for (size_t i = 0; i < c->history_count; i++)
+        if (has_same_generation(&c->histories[i], first) && c->histories[i].generation.since_ms > first->started_ms &&
+            catalog_root(c, i) == catalog_root(c, promoted) && is_promoted(c, i) && !has_moved(c, i))
+            return copies_has_served(first);
+    return false;
+}
+
 /* The repository may know a shard only from the promotion on. */
 static void mark_if_with(struct catalog *c, size_t history, const struct catalog_history *first)
 {
@@ -97,7 +109,8 @@ bool copy_promoted_find(struct catalog *c)
     for (size_t i = 0; i < c->history_count; i++) {
         const struct catalog_history *first = &c->histories[i];
 
-        if (!is_promoted(c, i) || !has_moved(c, i) || !has_active_region_gone_on(c, i) || !have_all_moved(c, first))
+        if (!is_promoted(c, i) || !has_moved(c, i) || !(has_active_region_gone_on(c, i) || is_promoted_again(c, i)) ||
+            !have_all_moved(c, first))
             continue;
         c->last_side++;
         for (size_t k = 0; k < c->history_count; k++)

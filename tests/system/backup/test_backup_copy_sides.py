@@ -182,6 +182,31 @@ def promoted_copy_of_standby() -> None:
     true(own in repository.names(), "production's backup is kept")
 
 
+@test("the promoted copy of a standby stays apart if the real standby is promoted before production's next round")
+def two_promotions() -> None:
+    repository = Repository()
+    options: dict[str, Any] = archiving(repository)
+    with RegionCluster(shards=1, **options) as r:
+        east, west = r.nodes
+        twins = [RegionNode(node.region, **r.options) for node in r.nodes]
+        repository.backup(east)
+        r.wait_caught_up()
+        copy_folders(r.nodes, twins)
+        r.wait_caught_up()
+        must(east, "CONFIG", "SET", "archive-repository", "")
+        with twins[1] as copy:
+            wait_until(lambda: copy.tool("promote", copy.address, "--yes").returncode == 0, 60, "the copy is promoted", 0.5)
+            wait_until(lambda: ask(copy, "SET", "staging", 1) == "OK", 60, "the copy takes a write")
+            moment = now()
+            archived(copy)
+        east.kill()
+        r.promote()
+        r.settle()
+        must(west, "SET", "promoted", 1)
+        archived(west)
+    true("--owner" in refusal_of_latest(repository, f"--until={moment}"), "the copy's data is not that of production")
+
+
 @test("the backup of a master's idle clone does not become the latest when that master fails just afterwards")
 def idle_clone() -> None:
     repository = Repository()
