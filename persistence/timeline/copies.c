@@ -48,16 +48,30 @@ bool copies_gave_way_to(const struct catalog *c, size_t history, size_t other)
     return has_given_way(c, history, other) && catalog_line_seen_ms(c, other) > c->histories[history].seen_ms + COPIES_OVERLAP_MS_MIN;
 }
 
+/*
+ * A master also steps down when it stops, for a successor that may stop before it has archived. A group's master has served only with a
+ * majority, and no master has been replaced by its own ancestor.
+ */
 static bool was_in_office_beside(const struct catalog *c, size_t history, size_t other)
 {
-    return copies_has_served(&c->histories[history]) && !copies_gave_way_to(c, history, other);
+    const struct catalog_history *h = &c->histories[history];
+
+    return copies_has_served(h) &&
+           (h->group_id != NULL || catalog_descends(c, history, other, &(lsn_t){0}) || !copies_gave_way_to(c, history, other));
+}
+
+/* An ancestor began earlier, even if the repository has seen it only later. */
+static bool began_before_end_of(const struct catalog *c, size_t history, size_t other)
+{
+    return c->histories[history].started_ms + COPIES_OVERLAP_MS_MIN < c->histories[other].seen_ms ||
+           catalog_descends(c, other, history, &(lsn_t){0});
 }
 
 static bool are_twins(const struct catalog *c, size_t one, size_t other)
 {
     const struct catalog_history *a = &c->histories[one], *b = &c->histories[other];
 
-    return a->started_ms + COPIES_OVERLAP_MS_MIN < b->seen_ms && b->started_ms + COPIES_OVERLAP_MS_MIN < a->seen_ms && a->side == b->side &&
+    return a->side == b->side && began_before_end_of(c, one, other) && began_before_end_of(c, other, one) &&
            (is_elected_master(a) || is_elected_master(b)) && a->generation.number == b->generation.number &&
            catalog_root_since_reset(c, one) == catalog_root_since_reset(c, other) && was_in_office_beside(c, one, other) &&
            was_in_office_beside(c, other, one);

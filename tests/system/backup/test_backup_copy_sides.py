@@ -280,3 +280,29 @@ def rebooted_standby() -> None:
         r.wait_caught_up()
         wait_until(lambda: len(owners(repository)) == 1, 60, "the regions are one owner again", 0.3)
         equal(restored_keys(repository, "--until=latest", old_id), [b"promoted"])
+
+
+@test("the copy of a stopped group stays apart if its master has handed over, and the original starts only afterwards")
+def stopped_for_imaging() -> None:
+    repository = Repository()
+    options: dict[str, Any] = archiving(repository)
+    with Group(**options) as group, Group(start=False, **options) as copy:
+        repository.backup(group.wait_healthy())
+        archived(group.master())
+        copy_folders(group.nodes, copy.nodes)
+        for node in group.nodes:
+            node.kill()
+        master = copy.start()
+        must(master, "SET", "staging", 1)
+        repository.backup(master)
+        archived(master)
+        for node in copy.others(master):
+            must(node, "CONFIG", "SET", "archive-repository", "")
+        copy.fail_over()
+        wait_until(lambda: master.info("archive")["archive_restorable"] == "-1", 60, "the archive shows that it has stepped down")
+        for node in copy.nodes:
+            node.kill()
+        must(group.start(), "SET", "production", 1)
+        for _ in range(2):
+            archive_for_a_while(group.master())
+    equal(keys_by_owner(repository, "--until=latest"), [[b"production"], [b"staging"]])
