@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness.cluster import Cluster
 from harness.cluster_tool import tool
+from harness.in_sync import ask
 from harness.moving import fill, moves, ranges_of, start, whole
 from harness.moving_replicas import OPTIONS, SLOT, add_replica
 from harness.netns import Network
@@ -232,4 +233,5 @@ def _() -> None:
         target.kill()
         equal(await_export(source), "failed")
         wait_until(lambda: all(cluster.info(node)["cluster_state"] == "ok" for node in (source, successor)), 60, "the cluster serves")
+        wait_until(lambda: ask(source, "SET", f"{{{key}}}probe", 1) == "OK", 60, "a majority has heard that the source has the slot again")
         equal(must(source, "INCR", key), 2)
