@@ -107,6 +107,7 @@ static bool take_forgone(struct cluster *c, slot_t slot)
 static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
 {
     struct node *owner = c->owner[slot];
+    const bool is_mine = owner != NULL && owner == c->myself;
     bool has_keys;
 
     claim->claimed++;
@@ -115,42 +116,42 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         return;
     }
     /* The source has moved on for other reasons; the slot is ours all the same, and its new epoch is what we took it from. */
-    if (owner == c->myself && bit_get(c->claimed, slot) && c->imported[slot] == claim->s && owner->claim_basis < claim->epoch &&
+    if (is_mine && bit_get(c->claimed, slot) && c->imported[slot] == claim->s && owner->claim_basis < claim->epoch &&
         !epoch_is_of_later_block(claim->epoch, owner->claim_basis))
         owner->claim_basis = claim->epoch;
     if (!may_take(c, slot, claim) || (owner == NULL && c->now < c->ownership->free_until && bit_get(c->ownership->free, slot)))
         return;
     if (ledger_defends(c, slot, claim->s)) {
-        claim->beaten |= owner == c->myself && state_is_heard(c);
+        claim->beaten |= is_mine && state_is_heard(c);
         return;
     }
     /* Of an open claim nothing was served: a source that goes beyond it has taken the slots back, or is asked again.
      * A source to which the ledger offers the slot again makes a new claim. */
-    if (owner == c->myself && c->imported[slot] == claim->s && !bit_get(c->claimed, slot) && !ledger_offers(c, slot, claim->s)) {
+    if (is_mine && c->imported[slot] == claim->s && !bit_get(c->claimed, slot) && !ledger_offers(c, slot, claim->s)) {
         claim->beaten = true;
         return;
     }
-    if (owner == c->myself && claim->rival && sync_role_resist(c, claim->epoch))
+    if (is_mine && claim->rival && sync_role_resist(c, claim->epoch))
         return;
-    has_keys = !claim->rival && (owner == c->myself || (owner != NULL && owner == c->myself->master)) && cluster_slot_keys(c, slot) > 0;
-    if (owner == c->myself && has_keys && has_copy(c, claim->s, slot)) {
+    has_keys = !claim->rival && (is_mine || (owner != NULL && owner == c->myself->master)) && cluster_slot_keys(c, slot) > 0;
+    if (is_mine && has_keys && has_copy(c, claim->s, slot)) {
         bit_set(c->lost, slot);
         c->any_lost = true;
         slots_set_dropping(c, slot, true);
-    } else if (take_forgone(c, slot) || (owner == c->myself && has_keys && c->migrating[slot] == NULL)) {
+    } else if (take_forgone(c, slot) || (is_mine && has_keys && c->migrating[slot] == NULL)) {
         slots_set_importing(c, slot, claim->s);
         claim->kept++;
-    } else if (owner != c->myself && has_keys && c->ownership->inherit.migrating[slot] == NULL) {
+    } else if (!is_mine && has_keys && c->ownership->inherit.migrating[slot] == NULL) {
         slots_set_dropping(c, slot, true); /* the master does it, unless this replica must take over before the end */
     }
-    if (owner == claim->my_master && !node_same_shard(claim->s, owner) && c->migrating[slot] == NULL &&
+    if (owner != NULL && owner == claim->my_master && !node_same_shard(claim->s, owner) && c->migrating[slot] == NULL &&
         c->ownership->inherit.migrating[slot] == NULL)
         departure_note_left(c, slot);
     if (owner != NULL && owner == claim->my_master) {
         claim->taken++;
         claim->last_taken = slot;
     }
-    if (owner == c->myself && c->migrating[slot] == claim->s && !has_keys)
+    if (is_mine && c->migrating[slot] == claim->s && !has_keys)
         slots_set_migrating(c, slot, NULL);
     if (c->importing[slot] != NULL)
         slots_set_importing(c, slot, claim->s);
@@ -160,7 +161,7 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         claim->s->claim_offset = claim->s->repl_offset;
     }
     /* Keys are dropped only behind it; without keys, an old claim of ours would only be corrected once more. */
-    c->persist_sync |= owner == c->myself && (!c->config.lazy_setslot || bit_get(c->lost, slot));
+    c->persist_sync |= is_mine && (!c->config.lazy_setslot || bit_get(c->lost, slot));
 }
 
 static bool is_replaced(const struct node *n, const struct node *heir)
