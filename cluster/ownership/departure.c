@@ -61,6 +61,8 @@ static void retain_late_keys(struct cluster *c)
         if (bit_get(c->dropping, s) || bit_get(c->ownership->arriving, s) || ledger_slot_state(c, (slot_t)s) != LEDGER_PLAIN ||
             cluster_slot_keys(c, (slot_t)s) == 0)
             continue;
+        if (c->ownership->inherit.migrating[s] != NULL || c->ownership->inherit.importing[s] != NULL) /* nobody else has those keys */
+            continue;
         slots_set_dropping(c, (slot_t)s, true);
         slots_set_departing(c, (slot_t)s, true);
     }
