@@ -20,9 +20,9 @@
 #include "persistence/timeline/copies.h"
 #include "persistence/timeline/copy_backups.h"
 #include "persistence/timeline/copy_promoted.h"
-#include "persistence/timeline/copy_sides.h"
 #include "persistence/timeline/discarded.h"
 #include "persistence/timeline/generations.h"
+#include "persistence/timeline/owner_ids.h"
 #include "persistence/timeline/peers.h"
 
 #include <stdlib.h>
@@ -374,25 +374,6 @@ static lsn_t idle_until(struct grouping *g, size_t earlier, size_t later)
     return last->run.reached;
 }
 
-/*
- * Two owners are siblings if prune has deleted all that was seen of their common ancestor. The repository then no longer shows which of
- * them had its name, so the earlier one takes that of its own first history. If both have been moved since, either may be the copy.
- */
-static void rename_sibling(struct catalog *c, struct catalog_owner *later)
-{
-    struct catalog_owner *earlier = &c->owners[later->from];
-    const size_t one = earlier->first_history, other = later->first_history;
-
-    if (catalog_descends(c, other, one, &(lsn_t){0}) || catalog_root(c, other) != catalog_root(c, one))
-        return;
-    memcpy(earlier->id, c->histories[one].replid, CATALOG_OWNER_ID_BYTES);
-    if (c->histories[one].side == c->histories[other].side && catalog_first_move(c, one, other) != CATALOG_NONE &&
-        catalog_first_move(c, other, one) != CATALOG_NONE) {
-        later->twin = later->from;
-        earlier->twin = (size_t)(later - c->owners);
-    }
-}
-
 /* An owner is named after the history that it began with. */
 static void owner_add(struct grouping *g, size_t first)
 {
@@ -412,64 +393,12 @@ static void owner_add(struct grouping *g, size_t first)
         o->from = c->histories[g->beside[first]].owner;
         o->from_idle_until = idle_until(g, g->beside[first], first);
         if (o->from != CATALOG_NONE)
-            rename_sibling(c, o);
+            owner_ids_rename_sibling(c, o);
     } else if (restored_is_marked(c->histories[root].replid)) {
         o->origin = CATALOG_RESTORED;
         o->from = owner_above(c, c->histories[root].parent);
     }
     c->histories[group_of(g, first)].owner = c->owner_count++;
-}
-
-/* A replica group is named after its own id. If it has split, that id could mean either part, and so it names none. */
-static void owner_name_by_group(struct catalog *c, struct catalog_owner *o)
-{
-    for (const struct catalog_owner *other = c->owners; other < c->owners + c->owner_count; other++)
-        if (other != o && other->origin != CATALOG_DISCARDED && other->group_id != NULL &&
-            strncmp(other->group_id, o->group_id, CATALOG_OWNER_ID_BYTES) == 0)
-            return;
-    memcpy(o->id, o->group_id, CATALOG_OWNER_ID_BYTES);
-}
-
-/* A promoted replica that goes on after its old master has ended may be its successor rather than an experiment. */
-static bool has_survived_master(const struct catalog *c, const struct catalog_owner *o)
-{
-    const struct catalog_owner *old = &c->owners[o->from];
-    const struct catalog_run *last = c->histories[o->from_history].last_run;
-
-    if (last == NULL || !o->wrote || o->has_rejoined || !catalog_descends(c, o->first_history, o->from_history, &(lsn_t){0}) ||
-        catalog_first_move(c, o->first_history, o->from_history) != CATALOG_NONE)
-        return false;
-    return generations_outlives(c, o->from, o->seen_ms, old->seen_ms) ||
-           (last->run.reached_ms >= old->seen_ms && copies_gave_way_to(c, o->from_history, o->first_history));
-}
-
-/* A promoted copy of the standby looks just like a real standby that was rebooted before its promotion. */
-static bool may_be_original(const struct catalog *c, const struct catalog_owner *copy)
-{
-    const struct catalog_history *first = &c->histories[copy->first_history];
-
-    if (first->side == c->histories[copy->from_history].side)
-        return has_survived_master(c, copy) || copy_sides_is_undecided(c, first->side);
-    return generations_differ(&c->histories[copy->from_history], first) || copy_sides_is_undecided(c, first->side);
-}
-
-/* If either of two owners may be the original, the id that they had in common names neither. */
-static void owner_find_twin(struct catalog *c, size_t copy)
-{
-    struct catalog_owner *o = &c->owners[copy];
-
-    if (o->origin == CATALOG_SPLIT && o->from == CATALOG_NONE) /* the original was first seen after its copy */
-        o->from = c->histories[o->from_history].owner;
-    if (o->origin != CATALOG_SPLIT || o->from == CATALOG_NONE || !may_be_original(c, o))
-        return;
-    o->twin = o->from;
-    if (c->owners[o->from].twin == CATALOG_NONE) {
-        const bool is_shared = catalog_descends(c, o->first_history, o->from_history, &(lsn_t){0}); /* then its usual name is too */
-
-        memcpy(c->owners[o->from].id, c->histories[o->from_history].replid + (is_shared ? CATALOG_OWNER_ID_BYTES : 0),
-               CATALOG_OWNER_ID_BYTES);
-    }
-    c->owners[o->from].twin = copy;
 }
 
 static void owners_make(struct grouping *g, const size_t *order, size_t count)
@@ -495,7 +424,7 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
             o->seen_ms = h->seen_ms;
     }
     for (size_t i = 0; i < c->owner_count; i++)
-        owner_find_twin(c, i);
+        owner_ids_find_twin(c, i);
     generations_settle(c);
     for (struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
         if (b->damage == NULL) {
@@ -506,7 +435,7 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
         }
     for (struct catalog_owner *o = c->owners; o < c->owners + c->owner_count; o++)
         if (o->group_id != NULL && o->origin != CATALOG_DISCARDED)
-            owner_name_by_group(c, o);
+            owner_ids_name_group(c, o);
 }
 
 /* An old master that was rebooted has a history of its own, even if it only idled until it was stopped or made a replica. */
