@@ -50,7 +50,9 @@ def many_reboots() -> None:
         repository.backup(server)
     equal(len(restored_keys(repository, f"--owner={owners(repository)[-1]['id']}")), 18)
     for options in ([], ["--until=latest"]):
-        true("too many replication IDs" in repository.run("restore", *options, first, "latest", temporary_folder()), "a warning")
+        true("too many replication IDs" in refusal_of_latest(repository, *options, first), "both were backed up at one address")
+        equal(restored_keys(repository, *options, first, "--allow-incomplete"), [])
+    repository.run("verify", "--restore")
 
 
 @test("a group that has had more replication IDs than a history can name is told why it needs a backup")

@@ -104,7 +104,28 @@ static enum err discarded_check(const struct owner_request *q, size_t owner, con
                    c->owners[owner].id, other->id);
 }
 
-/* If the later owner has a backup too, an operator who has named this one has made a choice. A backup promises no later writes. */
+static bool have_common_address(const struct manifest *a, const struct manifest *b)
+{
+    for (size_t i = 0; i < a->count; i++)
+        for (size_t k = 0; k < b->count; k++)
+            if (strcmp(a->nodes[i].address, b->nodes[k].address) == 0)
+                return true;
+    return false;
+}
+
+/*
+ * A backup promises no later writes, and an operator who has named one of two owners with backups has made a choice. But if both have been
+ * backed up at one address, that name probably comes from a script that was written before the split.
+ */
+static bool is_only_warned(const struct owner_request *q, const struct catalog_owner *own, const struct catalog_owner *later)
+{
+    if (later->newest == NULL)
+        return !q->until->wanted;
+    if (!q->options->is_inspection && own->newest != NULL && have_common_address(&own->newest->manifest, &later->newest->manifest))
+        return false;
+    return q->options->owner != NULL || !q->until->wanted;
+}
+
 enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owner)
 {
     const struct catalog *c = q->catalog;
@@ -116,13 +137,13 @@ enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owne
         return OK;
     e = err_set(ERR_INVALID, "owner %s may be the same %s as %s and have its later writes, but has had too many replication IDs to tell",
                 c->owners[later].id, c->owners[owner].cluster ? "cluster" : "server", c->owners[owner].id);
-    if (q->options->allow_incomplete || !q->until->wanted || (c->owners[later].newest != NULL && q->options->owner != NULL)) {
+    if (q->options->allow_incomplete || is_only_warned(q, &c->owners[owner], &c->owners[later])) {
         fprintf(stderr, "warning: %s\n", err_text());
         return OK;
     }
     if (c->owners[later].newest != NULL) {
         owners_print_choices(c);
-        return err_context(e, "choose an owner with --owner");
+        return err_context(e, "choose the later owner with --owner, or add --allow-incomplete for the earlier data");
     }
     return err_context(e, "take a backup%s", q->options->is_inspection ? "" : ", or add --allow-incomplete for the earlier data");
 }
