@@ -13,11 +13,6 @@
 
 static const char damaged[] = "is damaged in the source";
 
-static const char *base_name(const struct object *o)
-{
-    return strrchr(o->name, '/') + 1;
-}
-
 static const struct object *find_file(const struct listing *side, const struct manifest_file *listed)
 {
     struct repository_file f = {.sum = listed->sum};
@@ -48,7 +43,7 @@ enum err copy_parse_run(const struct copy_sides *sides, const struct object *o, 
     enum err e = copy_decrypt(sides, o, buf_slice(&o->text), &text);
 
     if (e == OK)
-        e = archive_parse(buf_slice(&text), base_name(o), out);
+        e = archive_parse(buf_slice(&text), listing_base_name(o), out);
     buf_free(&text);
     return e;
 }
@@ -124,12 +119,6 @@ static const char *run_objection(const struct copy_sides *sides, const struct ob
     return NULL;
 }
 
-/* Only some runs have this file, and an earlier version does not copy it. */
-static bool is_stop(const struct object *o)
-{
-    return strcmp(base_name(o), ARCHIVE_STOPPED_FILE) == 0;
-}
-
 static enum err parse_part_of_run(const struct object *o, struct slice content)
 {
     struct archive_notes notes;
@@ -137,14 +126,14 @@ static enum err parse_part_of_run(const struct object *o, struct slice content)
     struct history history;
 
     if (o->kind == KIND_RUN)
-        return archive_parse(content, base_name(o), &run);
-    if (is_stop(o)) {
+        return archive_parse(content, listing_base_name(o), &run);
+    if (listing_is_stop(o)) {
         char name[OBJECT_NAME_BYTES];
 
         snprintf(name, sizeof name, "%.*s.run", ARCHIVE_NAME_BYTES, o->name + sizeof ARCHIVE_FOLDER);
         return archive_parse(content, name, &run);
     }
-    if (strcmp(base_name(o), HISTORY_FILE) == 0)
+    if (strcmp(listing_base_name(o), HISTORY_FILE) == 0)
         return history_parse(content, &history);
     TRY(archive_notes_parse(content, &notes));
     archive_notes_free(&notes);
@@ -156,7 +145,7 @@ static bool looks_truncated(const struct copy_sides *sides, const struct object 
 {
     const struct object *copy = listing_find(sides->to, o);
 
-    return copy != NULL && content.size < copy->bytes && strcmp(base_name(o), ARCHIVE_NOTES_FILE) != 0 &&
+    return copy != NULL && content.size < copy->bytes && !listing_is_notes(o) &&
            strcmp(listing_last_segment(sides->from, o)->name, listing_last_segment(sides->to, o)->name) >= 0;
 }
 
@@ -206,7 +195,7 @@ static bool is_covered(const struct copy_sides *sides, const struct object *segm
         return copy == NULL || copy->bytes < segment->bytes;
     vfs_path(folder, repository_path(sides->folder), segment->name);
     *strrchr(folder, '/') = '\0';
-    if (segment_open(repository_vfs(sides->folder), folder, base_name(segment), &opened) != OK)
+    if (segment_open(repository_vfs(sides->folder), folder, listing_base_name(segment), &opened) != OK)
         return false;
     covers = opened.sealed_end > position;
     segment_close(&opened);
@@ -231,7 +220,7 @@ static bool is_lost_part_of_run(const struct copy_sides *sides, const struct obj
 
     if (o->kind == KIND_RUN)
         return listing_of_run(sides->from, o, "/" ARCHIVE_NOTES_FILE) != NULL; /* prune removes them directly after the text */
-    return text != NULL && (o->kind == KIND_HISTORY ? !is_stop(o) : is_lost_segment(sides, text, o));
+    return text != NULL && (o->kind == KIND_HISTORY ? !listing_is_stop(o) : is_lost_segment(sides, text, o));
 }
 
 static enum err check_files_of(const struct copy_sides *sides, const struct object *manifest)
@@ -240,7 +229,7 @@ static enum err check_files_of(const struct copy_sides *sides, const struct obje
     struct manifest m;
     enum err e;
 
-    TRY(stored_load(repository_stored(sides->folder), base_name(manifest), &m));
+    TRY(stored_load(repository_stored(sides->folder), listing_base_name(manifest), &m));
     only_copy = first_file(sides, &m, is_only_in_destination);
     e = only_copy != NULL ? lost(find_file(sides->to, only_copy)) : OK;
     manifest_free(&m);

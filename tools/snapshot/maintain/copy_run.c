@@ -6,15 +6,10 @@
 
 #include "persistence/archive_notes.h"
 
-static bool is_notes(const struct object *o)
-{
-    return strcmp(strrchr(o->name, '/') + 1, ARCHIVE_NOTES_FILE) == 0;
-}
-
 /* Whether the file may change while the run's segments do not. */
 static bool follows_time(const struct object *o)
 {
-    return o->kind == KIND_RUN || is_notes(o) || strcmp(strrchr(o->name, '/') + 1, ARCHIVE_STOPPED_FILE) == 0;
+    return o->kind == KIND_RUN || listing_is_notes(o) || listing_is_stop(o);
 }
 
 /* False: the side has no text of that run, or it cannot be read. */
@@ -52,7 +47,7 @@ bool copy_run_is_older(const struct copy_sides *sides, const struct object *o)
     if (!follows_time(o) || !text_of(sides, sides->to, o, &theirs))
         return false;
     if (!text_of(sides, sides->runs, o, &ours))
-        return is_notes(o); /* a damaged text is reported when it is to be copied */
+        return listing_is_notes(o); /* a damaged text is reported when it is to be copied */
     return ours.reached != theirs.reached ? ours.reached < theirs.reached : ours.reached_ms < theirs.reached_ms;
 }
 
@@ -62,7 +57,7 @@ bool copy_run_has_stale_notes(const struct copy_sides *sides, const struct objec
     struct buf text = {0};
     bool is_single_server;
 
-    if (!is_notes(o) || listing_of_run(sides->to, o, ".run") == NULL || !copy_run_is_older(sides, o))
+    if (!listing_is_notes(o) || listing_of_run(sides->to, o, ".run") == NULL || !copy_run_is_older(sides, o))
         return false;
     is_single_server =
         copy_decrypt(sides, o, content, &text) == OK && archive_notes_parse(buf_slice(&text), &notes) == OK && notes.node[0] == '\0';

@@ -127,6 +127,21 @@ void listing_refuse_run(struct listing *side, const struct object *of_run)
             side->all[i].refused = true;
 }
 
+const char *listing_base_name(const struct object *o)
+{
+    return strrchr(o->name, '/') + 1;
+}
+
+bool listing_is_notes(const struct object *o)
+{
+    return strcmp(listing_base_name(o), ARCHIVE_NOTES_FILE) == 0;
+}
+
+bool listing_is_stop(const struct object *o)
+{
+    return strcmp(listing_base_name(o), ARCHIVE_STOPPED_FILE) == 0;
+}
+
 lsn_t listing_position(const struct object *segment)
 {
     uint32_t generation;

@@ -53,6 +53,14 @@ const struct object *listing_of_run(const struct listing *side, const struct obj
 /* Marks all files of the run to which the object belongs as refused. */
 void listing_refuse_run(struct listing *side, const struct object *of_run);
 
+/* The last part of the object's name. */
+const char *listing_base_name(const struct object *o);
+
+bool listing_is_notes(const struct object *o);
+
+/* Only some runs have the record of a clean stop, and an earlier version does not copy it. */
+bool listing_is_stop(const struct object *o);
+
 /* The position at which a segment begins. */
 lsn_t listing_position(const struct object *segment);
 
