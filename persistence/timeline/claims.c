@@ -170,6 +170,14 @@ static void importer_add(struct claims *c, unsigned slot, size_t history)
         c->importers[slot]++;
 }
 
+static bool has_imported(const struct catalog_run *r)
+{
+    for (size_t i = 0; i < r->notes.changes.count; i++)
+        if (r->notes.changes.all[i].state == ARCHIVE_SLOT_IMPORTING)
+            return true;
+    return false;
+}
+
 /* A successor that knows of an import claims the slot itself. If it does not, no later round will close the gap. */
 static bool may_archive_more(const struct claims *c, const struct catalog_run *r)
 {
@@ -184,13 +192,14 @@ static bool may_archive_more(const struct claims *c, const struct catalog_run *r
 static void run_claims(struct claims *c, const struct catalog_run *r, const struct cursor *at)
 {
     const struct archive_changes *changes = &r->notes.changes;
-    bool alive = reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX, restored = restored_is_marked(r->run.replid);
+    bool alive = reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX, restored = restored_is_marked(r->run.replid), is_awaited;
     msec_t until_ms = r->run.reached_ms;
 
     if (is_superseded(c, r)) {
         alive = false;
         until_ms = until_ms < active_until(c, r) ? until_ms : active_until(c, r);
     }
+    is_awaited = !alive && has_imported(r) && may_archive_more(c, r);
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         const struct archive_change *last = at->last[slot] > 0 ? &changes->all[at->last[slot] - 1] : NULL;
         struct claim claim = {.run = r, .history = r->history, .until_ms = until_ms, .restored = restored};
@@ -200,7 +209,7 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
         if (last->state == ARCHIVE_SLOT_IMPORTING) {
             if (alive)
                 importer_add(c, slot, r->history);
-            else if (may_archive_more(c, r))
+            else if (is_awaited)
                 c->importer_ended[slot] = true;
             continue;
         }
