@@ -25,7 +25,8 @@
 #include <stdlib.h>
 
 enum { PART_BYTES = 16 << 20, LOOK_MS = 1000, COMMIT_WAIT_MS = 1000 };
-enum { RETRY_MS = 5000 }; /* a master that stays silent for longer soon counts as stopped (tools/snapshot/timeline/originals.h) */
+/* A failed round is repeated soon, because a restore takes an overdue master for a stopped one (tools/snapshot/timeline/originals.h). */
+enum { RETRY_MS = 5000 };
 
 /* What a round archives. */
 struct round {
