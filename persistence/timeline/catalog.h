@@ -186,7 +186,7 @@ enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, ls
 struct catalog_writes {
     lsn_t from;
     msec_t after_ms;
-    bool without_expiries; /* the log does not name them, so no deletion of a key with an expiry time counts */
+    bool without_expiries;
 };
 
 /* The time of the first of these changes of data in a run. It is 0 if there is none. */

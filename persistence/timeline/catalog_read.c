@@ -4,6 +4,7 @@
 #include "persistence/timeline/catalog.h"
 
 #include "base/alloc.h"
+#include "engine/set/slot/cause.h"
 #include "persistence/frame.h"
 #include "persistence/segment_dir.h"
 #include "persistence/timeline/generations.h"
@@ -307,17 +308,31 @@ struct write_search {
     msec_t found_ms;
 };
 
+/* Deletions of keys with an expiry time are expiries, unless a mark follows them (engine/set/slot/cause.h). */
+static bool has_write(const struct frame *f, bool without_expiries)
+{
+    struct frame_walk walk = frame_walk_begin(f);
+    bool has_deletion = false;
+
+    for (struct journal_effect effect; frame_walk_next(&walk, &effect);) {
+        if (journal_kind_of(&effect) == JOURNAL_MARK) {
+            if (has_deletion && slice_equal(walk.text, cause_mark(CAUSE_CLIENT)))
+                return true;
+        } else if (without_expiries && journal_kind_of(&effect) == JOURNAL_KEY && effect.keys < 0 && effect.expires < 0) {
+            has_deletion = true;
+        } else {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool until_write(void *context, const struct frame *f)
 {
     struct write_search *s = context;
 
-    for (uint32_t i = 0; i < f->effects && f->head.time_ms > s->which.after_ms; i++) {
-        struct journal_effect effect = frame_effect(f, i);
-        const bool may_be_expiry = journal_kind_of(&effect) == JOURNAL_KEY && effect.keys < 0 && effect.expires < 0;
-
-        if (journal_kind_of(&effect) != JOURNAL_MARK && !(s->which.without_expiries && may_be_expiry))
-            s->found_ms = f->head.time_ms;
-    }
+    if (f->head.time_ms > s->which.after_ms && has_write(f, s->which.without_expiries))
+        s->found_ms = f->head.time_ms;
     return s->found_ms == 0;
 }
 

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/spool.h"
 #include "base/thread.h"
+#include "engine/set/txn/flush.h"
 #include "persistence/segment.h"
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
@@ -429,11 +430,17 @@ static void hurry(void *context)
     background_wake(&a->thread);
 }
 
+static void configure_marks(const struct archiver *a)
+{
+    set_mark_deletions(node_set(a->node), has_repository(a) && !node_is_cluster(a->node) && !node_is_group(a->node));
+}
+
 static enum err on_setting(void *context, struct config *c)
 {
     struct archiver *a = context;
 
     (void)c;
+    configure_marks(a);
     atomic_fetch_add(&a->settings_changed, 1);
     hurry(a);
     return OK;
@@ -454,6 +461,7 @@ struct archiver *archiver_new(struct node *n)
     thread_cond_init(&a->on_finished);
     archive_hold_init(&a->hold, node_wal(n));
     limit_hold(a); /* before recovery lets the log go */
+    configure_marks(a);
     watch_section_add(node_watch(n), "archive", section, a);
     node_add_tick(n, tick, a);
     config_on_change(node_config(n), "archive-repository", CONFIG_APPLY, on_setting, a);

@@ -42,6 +42,7 @@ struct databases {                   /* databases.c */
 struct slot_modes {        /* whether keys may be removed and listed */
     atomic_bool following; /* the journal is another node's stream: set_follow */
     atomic_bool importing;
+    atomic_bool marks_deletions;   /* set_mark_deletions */
     atomic_uint role_changes;      /* of `following` */
     _Atomic msec_t expire_hold_ms; /* no key expires before it */
     atomic_uint still_count, hidden_count;

@@ -158,14 +158,16 @@ static void obj_make_tomb(struct slot *slot, struct obj *o)
 void txn_delete(struct txn *t, struct obj *o)
 {
     struct touched *entry = touch(t, o);
+    const bool is_early = o->expire_ms != 0 && o->expire_ms > txn_now(t);
 
     check(!(o->state & STATE_TOMB));
-    if (o->expire_ms == 0 || o->expire_ms > txn_now(t)) /* SWAPDB may have brought a key that its watcher never saw */
+    if (o->expire_ms == 0 || is_early) /* SWAPDB may have brought a key that its watcher never saw */
         watches_note(&t->set->watches, o);
     drop_elements(t, entry);
     count(t, entry, -1, o->expire_ms != 0 ? -1 : 0);
     obj_make_tomb(&entry->space->slots[o->slot], o);
     TXN_EFFECT(t, o, SLICE_LITERAL("DEL"), obj_key(o));
+    t->effects.deletes_early |= is_early;
 }
 
 void txn_reset_value(struct txn *t, struct obj *o, enum obj_type type)

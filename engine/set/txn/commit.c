@@ -59,6 +59,7 @@ static void text_begin(struct txn *t, unsigned db)
         buf_reserve(&t->effects.text, MULTI_BYTES);
         t->effects.text.size = MULTI_BYTES;
         t->effects.marked_cause = CAUSE_CLIENT;
+        t->effects.deletes_early = false;
     } else if (t->effects.list[t->effects.count - 1].db != db) {
         char digits[8];
         int n = snprintf(digits, sizeof digits, "%u", db % 100000);
@@ -165,10 +166,22 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
 
 /* ---- Commit ---- */
 
+/* Rule 3 of cause.h. Returns whether it has added a mark. A replica repeats the marks of its master instead. */
+static bool mark_early_deletion(struct txn *t)
+{
+    const uint16_t db = t->effects.list[t->effects.count - 1].db;
+
+    if (!t->effects.deletes_early || t->options.follow || !atomic_load_explicit(&t->set->modes.marks_deletions, memory_order_relaxed))
+        return false;
+    buf_append_slice(&t->effects.text, cause_mark(CAUSE_CLIENT));
+    effect_add(t, cause_mark(CAUSE_CLIENT).size)->db = db;
+    return true;
+}
+
 static struct slice text_finish(struct txn *t)
 {
     struct journal_effect *own;
-    size_t commands = t->effects.marks;
+    size_t commands = t->effects.marks + mark_early_deletion(t);
     uint16_t db;
 
     for (size_t i = t->lane.frame_effects; i < t->effects.count; i++)

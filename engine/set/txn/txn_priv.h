@@ -78,6 +78,7 @@ struct txn_effects {
     txn_save *save;     /* of txn_change_outside; NULL: none */
     void *save_context;
     enum cause cause, marked_cause; /* of the running command; of the last effect */
+    bool deletes_early;             /* the frame deletes a key before its expiry time */
 };
 
 /* What it has done to objects and counts (change.c). */
