@@ -25,7 +25,9 @@ def boot_anew(*nodes: Server) -> None:
     """Gives the next start another boot id, which is all that tells the clone of a machine from its original."""
     library = shim()
     for node in nodes:
-        node.env = {"LD_PRELOAD": library, "POWERCUT_BOOT": str(uuid.uuid4())}
+        env = dict(node.env or {})
+        others = [name for name in env.get("LD_PRELOAD", "").split() if name != library]
+        node.env = env | {"LD_PRELOAD": " ".join([library, *others]), "POWERCUT_BOOT": str(uuid.uuid4())}
 
 
 class PoweredServer(Server):
