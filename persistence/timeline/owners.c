@@ -104,8 +104,8 @@ static void join_nodes_without_slots(struct grouping *g)
 /* ---- Successors ---- */
 
 /*
- * The time of the first of these writes in a history's archive; 0 if there is none. A damaged segment counts as a write at the
- * end of its run, so that it spoils only the restores that need it. A run without notes cannot even be placed in time then.
+ * The time of the first of these writes in a history's archive; 0 if there is none. A damaged segment counts as a write at the end of its
+ * run, so that it spoils only the restores that need it. A run without notes cannot even be placed in time then.
  */
 static msec_t first_of(struct grouping *g, size_t history, struct catalog_writes which)
 {
@@ -219,6 +219,12 @@ static bool has_later_successor(const struct catalog *c, size_t history)
     return false;
 }
 
+/* A promotion that goes on only briefly after the old master's end may have been an experiment beside it. */
+static bool has_clearly_outlived(msec_t both_since_ms, msec_t old_seen_ms, msec_t young_seen_ms)
+{
+    return young_seen_ms - old_seen_ms >= old_seen_ms - both_since_ms;
+}
+
 /*
  * In a failover the old master may live a little longer, but it takes no more writes and soon ends or steps down. It runs side by side with
  * the new one if it has data that the new one lacks in a backup, or if it goes on writing. Unless it has stepped down, it is enough
@@ -244,7 +250,7 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
         return false;
     if (has_later_successor(g->c, earlier))
         return true;
-    return has_served_writes(g, earlier, branch, 0) || old->seen_ms - young->started_ms > young->seen_ms - old->seen_ms;
+    return has_served_writes(g, earlier, branch, 0) || !has_clearly_outlived(young->started_ms, old->seen_ms, young->seen_ms);
 }
 
 /* The history that order[at] would succeed: of the server that it has most in common with, the one that started last before it. */
@@ -438,6 +444,15 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
             owner_ids_name_group(c, o);
 }
 
+static bool has_ended_for_good(const struct catalog *c, size_t owner)
+{
+    const struct catalog_owner *o = &c->owners[owner];
+    const msec_t successor_ms = c->owners[o->from].seen_ms;
+
+    return o->has_rejoined ||
+           (generations_outlives(c, owner, successor_ms, o->seen_ms) && has_clearly_outlived(o->started_ms, o->seen_ms, successor_ms));
+}
+
 /* An old master that was rebooted has a history of its own, even if it only idled until it was stopped or made a replica. */
 static bool is_redundant(struct grouping *g, size_t owner)
 {
@@ -448,7 +463,7 @@ static bool is_redundant(struct grouping *g, size_t owner)
         return false;
     if (catalog_descends(c, o->first_history, o->from_history, &(lsn_t){0})) /* then it is the later master */
         return false;
-    if (!o->has_rejoined && !generations_outlives(c, owner, c->owners[o->from].seen_ms, o->seen_ms))
+    if (!has_ended_for_good(c, owner))
         return false;
     for (size_t i = 0; i < c->history_count; i++) {
         const lsn_t branch = catalog_branch(c, i, o->from_history);

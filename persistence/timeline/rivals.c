@@ -17,6 +17,14 @@ static bool has_outlived_start(const struct catalog *c, size_t owner, const stru
     return false;
 }
 
+/* An old master that was rebooted is listed as split off from its promoted replica, although that may be the experiment. */
+static bool is_old_master(const struct catalog *c, const struct catalog_owner *o)
+{
+    return !o->is_redundant && !o->cluster && o->group_id == NULL && c->histories[o->from_history].wrote &&
+           !catalog_descends(c, o->first_history, o->from_history, &(lsn_t){0}) &&
+           catalog_first_move(c, o->from_history, o->first_history) == CATALOG_NONE;
+}
+
 /*
  * A restored copy is known to be a mere copy if the original was seen after its start; otherwise it may have replaced the original. Of two
  * that ran side by side after a promotion, either may be the real one, unless the promoted one has never been written to, or had become a
@@ -30,7 +38,7 @@ static bool is_rival(const struct catalog *c, size_t owner, const struct catalog
         return false;
     if (other->origin == CATALOG_RESTORED)
         return by_time && !has_outlived_start(c, owner, other);
-    return other->origin == CATALOG_SPLIT && other->wrote &&
+    return other->origin == CATALOG_SPLIT && (other->wrote || is_old_master(c, other)) &&
            !(by_time && other->has_rejoined && other->seen_ms < c->owners[owner].seen_ms && other->seen_ms < u->time_ms);
 }
 
