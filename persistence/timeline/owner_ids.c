@@ -31,6 +31,14 @@ void owner_ids_name_group(struct catalog *c, struct catalog_owner *o)
     memcpy(o->id, o->group_id, CATALOG_OWNER_ID_BYTES);
 }
 
+/* A record that cannot be read is reported by verify. Here it only delays the answer. */
+static bool has_stopped_before(const struct catalog *c, const struct catalog_run *r, msec_t time_ms)
+{
+    bool has_stopped;
+
+    return r->run.reached_ms < time_ms && archive_has_stopped(c->vfs, c->log_dir, &r->run, &has_stopped) == OK && has_stopped;
+}
+
 /* A promoted replica that goes on after its old master has ended may be its successor rather than an experiment. */
 static bool has_survived_master(const struct catalog *c, const struct catalog_owner *o)
 {
@@ -40,8 +48,10 @@ static bool has_survived_master(const struct catalog *c, const struct catalog_ow
     if (last == NULL || !o->wrote || o->has_rejoined || !catalog_descends(c, o->first_history, o->from_history, &(lsn_t){0}) ||
         catalog_first_move(c, o->first_history, o->from_history) != CATALOG_NONE)
         return false;
-    return generations_outlives(c, o->from, o->seen_ms, old->seen_ms) ||
-           (last->run.reached_ms >= old->seen_ms && copies_gave_way_to(c, o->from_history, o->first_history));
+    if (generations_outlives(c, o->from, o->seen_ms, old->seen_ms))
+        return true;
+    return last->run.reached_ms >= old->seen_ms &&
+           (copies_gave_way_to(c, o->from_history, o->first_history) || has_stopped_before(c, last, o->seen_ms));
 }
 
 /* A promoted copy of the standby looks just like a real standby that was rebooted before its promotion. */

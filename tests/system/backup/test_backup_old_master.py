@@ -1,6 +1,6 @@
 """A single server's replica has been promoted, and its old master comes back as a master. Both archive."""
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -8,6 +8,7 @@ from harness.clock import Clock
 from harness.copies import archive_for_a_while, keys_by_owner
 from harness.powercut import boot_anew
 from harness.replicas import wait_caught_up
+from harness.resp import encode
 from harness.restoring import owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
 from harness.server import Server, free_port, must, wait_until
@@ -89,21 +90,23 @@ def stray_write() -> None:
     equal(restored_keys(repository, "--until=latest", production), [b"common", b"promoted"])
 
 
-def outlive(repository: Repository, is_written_to: bool) -> str:
-    """The old master comes back for a moment, and a key expires on it. Returns the option that named its owner before."""
+def outlive(repository: Repository, stray: Sequence[str] = ()) -> str:
+    """The old master comes back for a moment, and keys expire on it. Returns the option that named its owner before."""
     with Clock() as clock, pair(repository, env=clock.env) as (old, new):
         production = id_option(repository)
-        must(old, "SET", "session", 1, "EX", 100)
+        for key in ("session", "unread"):
+            must(old, "SET", key, 1, "EX", 100)
         wait_caught_up(old, new)
         fail_over(old, new)
         old.start()
-        if is_written_to:
-            must(old, "SET", "stray", 1)
+        if stray:
+            must(old, *stray)
         clock.set(101)
         equal(must(old, "EXISTS", "session"), 0)
+        wait_until(lambda: must(old, "DBSIZE") == 1, 60, "the other key has expired in the background")
         old.stop()
         clock.set(1000)
-        must(new, "DEL", "session")
+        must(new, "DEL", "session", "unread")
         new.stop()
     return production
 
@@ -111,12 +114,63 @@ def outlive(repository: Repository, is_written_to: bool) -> str:
 @test("a key that expires on an old master does not make it an owner of its own")
 def expiry() -> None:
     repository = Repository()
-    equal(restored_keys(repository, "--until=latest", outlive(repository, False)), [b"common", b"promoted"])
+    equal(restored_keys(repository, "--until=latest", outlive(repository)), [b"common", b"promoted"])
     equal(len(owners(repository)), 1)
 
 
-@test("the old id is refused if an old master took a write and was then stopped")
+@test("a client's deletion of a key with an expiry time counts as a write to the old master")
+def early_deletion() -> None:
+    for stray in (("DEL", "session"), ("EXPIRE", "session", "-1"), ("GETEX", "session", "PXAT", "1")):
+        repository = Repository()
+        true("more than one" in refusal_of_latest(repository, "--until=latest", outlive(repository, stray)), f"after {stray}")
+
+
+@test("the mark of such a deletion reaches replicas, and stays out of the search and the lost-writes file")
+def marked_deletion() -> None:
+    repository = Repository()
+    with pair(repository) as (old, new):
+        for key in ("replicated", "lost"):
+            must(old, "SET", key, 1, "EX", 1000)
+        must(old, "DEL", "replicated")
+        wait_caught_up(old, new)
+        equal(must(new, "EXISTS", "replicated"), 0)
+        found = repository.run("log", "--wait")
+        true("DEL replicated" in found and "cairn-cause" not in found and "slot move" not in found, found)
+        must(new, "REPLICAOF", "NO", "ONE")
+        must(old, "DEL", "lost")
+        follow(repository, old, new)
+        (lost,) = (path.read_bytes() for path in Path(old.folder).glob("lost-writes-*"))
+        true(encode(["DEL", "lost"]) in lost and b"cairn-cause" not in lost, repr(lost))
+
+
+@test("the old id is refused as soon as the successor goes on after a clean stop of an old master that took a write")
 def stopped_after_write() -> None:
     repository = Repository()
-    true("more than one" in refusal_of_latest(repository, "--until=latest", outlive(repository, True)), "either may be meant")
+    with pair(repository) as (old, new):
+        production = id_option(repository)
+        fail_over(old, new)
+        must(old.start(), "SET", "stray", 1)
+        old.stop()
+        archived(new)
+    true("more than one" in refusal_of_latest(repository, "--until=latest", production), "either may be meant")
     equal(keys_by_owner(repository, "--until=latest"), [[b"common", b"promoted"], [b"common", b"stray"]])
+
+
+@test("a rebooted master that has idled beside a promoted replica stays an owner until that has outlived it by as long")
+def idle_production() -> None:
+    repository = Repository()
+    with Clock() as clock, pair(repository, env=clock.env) as (old, new):
+        repository.environment = clock.env
+        fail_over(old, new)
+        boot_anew(old)
+        archived(old.start())
+        clock.set(1000)
+        old.stop()
+        clock.set(1500)
+        new.stop()
+        true("--owner" in refusal_of_latest(repository, "--until=latest"), "the promotion may have been a test")
+        equal(keys_by_owner(repository, "--until=latest"), [[b"common"], [b"common", b"promoted"]])
+        archived(new.restart(replicaof=None))
+        clock.set(2100)
+        new.stop()
+        equal(len(owners(repository)), 1)
