@@ -50,6 +50,11 @@ size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u)
     return CATALOG_NONE;
 }
 
+static bool are_different_groups(const struct catalog_owner *a, const struct catalog_owner *b)
+{
+    return a->group_id != NULL && b->group_id != NULL && strcmp(a->group_id, b->group_id) != 0;
+}
+
 size_t rivals_find_unrelated(const struct catalog *c, size_t owner, const struct until *u)
 {
     const struct catalog_owner *own = &c->owners[owner];
@@ -58,7 +63,7 @@ size_t rivals_find_unrelated(const struct catalog *c, size_t owner, const struct
     for (size_t i = 0; i < c->owner_count && u->position == UINT64_MAX; i++) {
         const struct catalog_owner *other = &c->owners[i];
 
-        if (i == owner || other->origin != CATALOG_ORIGINAL || other->cluster != own->cluster)
+        if (i == owner || other->origin != CATALOG_ORIGINAL || other->cluster != own->cluster || are_different_groups(own, other))
             continue;
         if (own->seen_ms <= other->started_ms && other->started_ms <= u->time_ms && catalog_has_unknown_past(c, other->first_history) &&
             (found == CATALOG_NONE || other->newest == NULL))

@@ -47,10 +47,12 @@ def many_reboots() -> None:
         first = f"--owner={owners(repository)[0]['id']}"
         equal(restored_keys(repository, "--until=latest", "--allow-incomplete", first), [])
         true("--allow-incomplete" not in repository.run("verify", "--restore", status=1), "verify has no such option")
-        repository.backup(server)
+        server.stop()
+        with Server(folder=server.folder) as at_other_address:
+            repository.backup(at_other_address)
     equal(len(restored_keys(repository, f"--owner={owners(repository)[-1]['id']}")), 18)
     for options in ([], ["--until=latest"]):
-        true("too many replication IDs" in refusal_of_latest(repository, *options, first), "both were backed up at one address")
+        true("too many replication IDs" in refusal_of_latest(repository, *options, first), "a script may still have the old id")
         equal(restored_keys(repository, *options, first, "--allow-incomplete"), [])
     repository.run("verify", "--restore")
 

@@ -104,26 +104,15 @@ static enum err discarded_check(const struct owner_request *q, size_t owner, con
                    c->owners[owner].id, other->id);
 }
 
-static bool have_common_address(const struct manifest *a, const struct manifest *b)
-{
-    for (size_t i = 0; i < a->count; i++)
-        for (size_t k = 0; k < b->count; k++)
-            if (strcmp(a->nodes[i].address, b->nodes[k].address) == 0)
-                return true;
-    return false;
-}
-
 /*
- * A backup promises no later writes, and an operator who has named one of two owners with backups has made a choice. But if both have been
- * backed up at one address, that name probably comes from a script that was written before the split.
+ * The latest backup promises no writes that are only in an archive. If the later owner has a backup, --owner is not enough: a script may
+ * have had that id since before the split.
  */
-static bool is_only_warned(const struct owner_request *q, const struct catalog_owner *own, const struct catalog_owner *later)
+static bool is_only_warned(const struct owner_request *q, const struct catalog_owner *later)
 {
     if (later->newest == NULL)
         return !q->until->wanted;
-    if (!q->options->is_inspection && own->newest != NULL && have_common_address(&own->newest->manifest, &later->newest->manifest))
-        return false;
-    return q->options->owner != NULL || !q->until->wanted;
+    return q->options->is_inspection && (q->options->owner != NULL || !q->until->wanted);
 }
 
 enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owner)
@@ -135,9 +124,11 @@ enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owne
 
     if (later == CATALOG_NONE)
         return OK;
-    e = err_set(ERR_INVALID, "owner %s may be the same %s as %s and have its later writes, but has had too many replication IDs to tell",
+    e = err_set(ERR_INVALID,
+                "owner %s may be the same %s as %s and have its later writes. It has had too many replication IDs, from reboots or "
+                "failovers, for the repository to know where it comes from",
                 c->owners[later].id, c->owners[owner].cluster ? "cluster" : "server", c->owners[owner].id);
-    if (q->options->allow_incomplete || is_only_warned(q, &c->owners[owner], &c->owners[later])) {
+    if (q->options->allow_incomplete || is_only_warned(q, &c->owners[later])) {
         fprintf(stderr, "warning: %s\n", err_text());
         return OK;
     }
