@@ -169,6 +169,33 @@ def back_after_disaster() -> None:
     equal(keys_by_owner(repository), [[b"promoted"]])
 
 
+@test("a standby that was rebooted before its promotion stays a second owner until the operator deletes the old region's backups")
+def rebooted_standby() -> None:
+    """The repository would be the same if the promoted machines were copies, and had removed production only in their own network."""
+    repository = Repository()
+    with RegionCluster(1) as r:
+        east, west = r.nodes
+        repository.backup(east)
+        r.wait_caught_up()
+        r.kill(r.nodes)
+        boot_anew(west)
+        west.start()
+        r.promote()
+        r.settle()
+        must(west, "SET", "promoted", 1)
+        repository.backup(west)
+        west.stop()
+        r.exchange_roles()
+        east.start()
+        r.settle()
+        must(east, "SET", "lost", 1)
+        repository.backup(east)
+    true("prune --all --owner" in refusal_of_latest(repository), "the refusal names the way out")
+    equal(keys_by_owner(repository), [[b"lost"], [b"promoted"]])
+    repository.run("prune", "--all", f"--owner={east.address}")
+    equal(restored_keys(repository), [b"promoted"])
+
+
 @test("after prune, a rebooted server is not listed as split off from its copy")
 def pruned_siblings() -> None:
     repository = Repository()

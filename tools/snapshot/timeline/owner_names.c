@@ -27,13 +27,20 @@ const char *owners_describe(const struct catalog *c, size_t owner, char out[OWNE
 
 void owners_print_choices(const struct catalog *c)
 {
+    bool has_twins = false;
+
     for (size_t i = 0; i < c->owner_count; i++) {
         char text[OWNERS_TEXT_MAX], first[PROGRESS_TEXT_MAX], last[PROGRESS_TEXT_MAX];
 
         if (c->owners[i].newest != NULL || (c->owners[i].origin != CATALOG_ORIGINAL && !c->owners[i].is_redundant))
             fprintf(stderr, "  --owner %s   %s, first seen %s, last seen %s UTC\n", c->owners[i].id, owners_describe(c, i, text),
                     progress_time(c->owners[i].started_ms, first), progress_time(c->owners[i].seen_ms, last));
+        has_twins |= c->owners[i].twin != CATALOG_NONE;
     }
+    if (has_twins)
+        fprintf(stderr,
+                "A reboot and a copy of the machines look the same in a repository. When you no longer need one of the two "
+                "owners, delete it with prune --all --owner ID\n");
 }
 
 static bool has_name(const struct catalog *c, size_t owner, const char *name)
