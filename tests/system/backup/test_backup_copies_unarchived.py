@@ -214,7 +214,7 @@ def pruned_siblings() -> None:
     equal(keys_by_owner(repository), [[b"production"], [b"staging"]])
 
 
-@test("prune keeps the last backup of a cluster while the later ones may be of its copy")
+@test("prune keeps the last backup of a cluster, and restore names it, while the later ones may be of its copy")
 def original_not_backed_up() -> None:
     repository, copy = Repository(), Cluster(3, create=False)
     with Cluster(3) as cluster:
@@ -230,6 +230,8 @@ def original_not_backed_up() -> None:
                 repository.backup(copy.nodes[0])
                 true("may be of a copy" in repository.run("prune", "--keep-last=1"), "prune says why it keeps another backup")
                 equal(repository.names()[:-1], [own])
+        output = repository.run("restore", "--node=1", "latest", temporary_folder() + "/restored")
+        true(f"rebooted after backup {own}" in output, output)
         true(f"would delete {own}" in repository.run("prune", "--keep-last=1", "--force", "--dry-run"), "the operator may know better")
         cluster.wait_ok()
         repository.backup(cluster.nodes[0])

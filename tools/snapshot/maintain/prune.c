@@ -25,7 +25,6 @@
 #include <time.h>
 
 enum { RULES = 6, LATE_ROUNDS = 10 };
-enum { ORIGINAL_DAYS = 8 }; /* by then, an original with weekly backups has shown that it still runs beside its copy */
 
 static long keep[RULES];
 static bool dry_run, delete_all, force;
@@ -209,9 +208,8 @@ static const struct catalog_backup *next_in_series(const struct catalog *c, cons
 static bool may_be_last_of_original(const struct catalog *c, const struct catalog_backup *b)
 {
     const struct catalog_backup *next = next_in_series(c, b);
-    const msec_t moved_ms = next != NULL && !b->superseded ? originals_moved_ms(c, b, next) : 0;
 
-    return moved_ms != 0 && c->owners[b->owner].newest->manifest.time_ms - moved_ms < ORIGINAL_DAYS * INT64_C(86400000);
+    return next != NULL && !b->superseded && originals_may_be_copy(c, b, next);
 }
 
 static void keep_originals(struct prune *p)
@@ -528,7 +526,7 @@ int part_prune(int argc, char **argv)
         {"--keep-yearly", NULL, OPTION_NUMBER, &keep[5], "N", "the same for years"},
         OWNER_ROW(&owner_name),
         {"--all", NULL, OPTION_FLAG, &delete_all, NULL, "with --owner: delete all its backups and its archived log"},
-        {"--force", NULL, OPTION_FLAG, &force, NULL, "also delete the last backup before a reboot, or with --all an owner that was two"},
+        {"--force", NULL, OPTION_FLAG, &force, NULL, "also delete backups that are kept because they may be of another server or cluster"},
         {"--dry-run", NULL, OPTION_FLAG, &dry_run, NULL, "print what would be deleted, but delete nothing"},
     };
     static const struct command_words c = {

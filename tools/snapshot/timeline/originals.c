@@ -13,6 +13,8 @@
 
 #define MOVED_OR_COPIED "a master that has just been moved or rebooted may be a copy"
 
+enum { ORIGINAL_DAYS = 8 }; /* by then, an original with weekly backups has shown that it still runs beside its copy */
+
 static msec_t moment_of(const struct catalog_owner *o, const struct until *u)
 {
     if (u->wanted)
@@ -78,7 +80,8 @@ enum err originals_check(const struct catalog *c, size_t owner, const struct unt
                    timestamp_format(round_ms + RECENT_OVERDUE_MS, time));
 }
 
-msec_t originals_moved_ms(const struct catalog *c, const struct catalog_backup *earlier, const struct catalog_backup *later)
+/* 0: not all of them were moved. */
+static msec_t all_moved_ms(const struct catalog *c, const struct catalog_backup *earlier, const struct catalog_backup *later)
 {
     msec_t last_ms = 0;
 
@@ -95,4 +98,28 @@ msec_t originals_moved_ms(const struct catalog *c, const struct catalog_backup *
             last_ms = moved_ms > last_ms ? moved_ms : last_ms;
         }
     return last_ms;
+}
+
+bool originals_may_be_copy(const struct catalog *c, const struct catalog_backup *earlier, const struct catalog_backup *later)
+{
+    const msec_t moved_ms = all_moved_ms(c, earlier, later);
+
+    return moved_ms != 0 && c->owners[earlier->owner].newest->manifest.time_ms - moved_ms < ORIGINAL_DAYS * INT64_C(86400000);
+}
+
+/* A machine may have been rebooted before it was copied, and a copy after its start, so this names every backup that may be the one. */
+void originals_warn(const struct catalog *c, const struct catalog_backup *latest)
+{
+    const struct catalog_backup *later = latest;
+
+    for (const struct catalog_backup *b = latest; b-- > c->backups;) {
+        if (b->damage != NULL || b->superseded || b->owner != latest->owner || b->partial != latest->partial)
+            continue;
+        if (c->histories[b->histories[0]].last_run == NULL && originals_may_be_copy(c, b, later))
+            fprintf(stderr,
+                    "warning: all masters were moved or rebooted after backup %s. If backup %s (%s) is of a copy of the machines, "
+                    "restore the earlier one by name\n",
+                    b->name, later->name, later->manifest.nodes[0].address);
+        later = b;
+    }
 }

@@ -19,9 +19,15 @@ enum err originals_read_catalog(struct stored r, struct catalog_options o, const
 enum err originals_check(const struct catalog *c, size_t owner, const struct until *u) WARN_UNUSED;
 
 /*
- * When the data folders of all nodes had been moved or rebooted between two backups of one owner; 0: not all were. The later backup may
- * then be of a copy, whose original has not been backed up since.
+ * Whether all nodes have been moved or rebooted between two backups of one owner, so recently that the later one may be of a copy whose
+ * original has not been backed up since.
  */
-msec_t originals_moved_ms(const struct catalog *c, const struct catalog_backup *earlier, const struct catalog_backup *later);
+bool originals_may_be_copy(const struct catalog *c, const struct catalog_backup *earlier, const struct catalog_backup *later);
+
+/*
+ * Without an archive nothing shows whether an original still runs. This names the backup to restore if the latest one is of a copy. It
+ * does not refuse, because every reboot looks the same.
+ */
+void originals_warn(const struct catalog *c, const struct catalog_backup *latest);
 
 #endif

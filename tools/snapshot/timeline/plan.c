@@ -424,6 +424,8 @@ static enum err copy_check(const struct planning *p)
         return err_context(e, "run the command again later, or add --allow-incomplete");
     if (e != OK)
         fprintf(stderr, "warning: %s\n", err_text());
+    if (!p->o->is_inspection && strcmp(p->o->name, "latest") == 0)
+        originals_warn(p->c, p->backup);
     return OK;
 }
 
