@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "persistence/timeline/sources.h"
 #include "persistence/timeline/stale.h"
+#include "tools/snapshot/maintain/prune_name.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
 #include "tools/snapshot/repository/repository.h"
@@ -407,41 +408,6 @@ static enum err record_backups(struct prune *p)
     return pruned_save_if_room(&p->record);
 }
 
-/* Whether a history is an ancestor or a successor of one in its owner's newest backup. */
-static bool is_on_main_line(const struct catalog *c, size_t history)
-{
-    const struct catalog_backup *newest = c->owners[c->histories[history].owner].newest;
-    lsn_t end;
-
-    for (size_t node = 0; newest != NULL && node < newest->manifest.count; node++)
-        if (catalog_descends(c, newest->histories[node], history, &end) || catalog_descends(c, history, newest->histories[node], &end))
-            return true;
-    return newest == NULL;
-}
-
-/* A history that may have been an owner of its own when the operator chose the name; CATALOG_NONE: there is none. */
-static size_t merged_history(const struct catalog *c, size_t owner)
-{
-    for (size_t i = 0; i < c->history_count && strcmp(c->owners[owner].id, owner_name) != 0; i++)
-        if (c->histories[i].owner == owner && strncmp(c->histories[i].replid, owner_name, strlen(owner_name)) == 0 &&
-            !is_on_main_line(c, i))
-            return i;
-    return c->owners[owner].overlapping;
-}
-
-static enum err merged_owner_check(const struct catalog *c, size_t owner)
-{
-    const size_t merged = merged_history(c, owner);
-    char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
-
-    if (merged == CATALOG_NONE || force)
-        return OK;
-    return err_set(ERR_INVALID, "owner %s (%s) now includes the master that took over at %s UTC, which may have been listed as %.*s. "
-                                "Nothing was deleted: add --force to delete the backups and the log of both", c->owners[owner].id,
-                   owners_describe(c, owner, text), progress_time(c->histories[merged].started_ms, time), CATALOG_OWNER_ID_BYTES,
-                   c->histories[merged].replid);
-}
-
 /* --all also deletes the log, so a copy matters even if it has no backup yet. */
 static const struct until *pruned_until(void)
 {
@@ -453,12 +419,12 @@ static const struct until *pruned_until(void)
 static enum err prune_all(struct prune *p)
 {
     const struct catalog *c = p->catalog;
-    enum err e;
+    enum err e, named = OK;
 
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &p->only));
-    if (owner_name != NULL && delete_all)
-        TRY(merged_owner_check(c, p->only));
+    if (owner_name != NULL && delete_all && !force)
+        TRY(prune_name_check(c, p->only, owner_name));
     if ((e = originals_check(c, p->only, pruned_until())) != OK)
         return err_context(e, "nothing was deleted");
     p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
@@ -469,6 +435,8 @@ static enum err prune_all(struct prune *p)
     if (e != OK)
         return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");
     TRY(record_backups(p));
+    if (delete_all && !dry_run && (named = prune_name_record(c, p->only, owner_name)) != ERR_NO_SPACE)
+        TRY(named);
     for (size_t i = 0; i < c->backup_count; i++) {
         printf("%s %s of %s%s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
                c->owners[c->backups[i].owner].id,
@@ -478,6 +446,8 @@ static enum err prune_all(struct prune *p)
     }
     TRY(sweep(p));
     TRY(sweep_log(p));
+    if (named == ERR_NO_SPACE) /* only the deletion has made room */
+        TRY(prune_name_record(c, p->only, owner_name));
     return pruned_save(&p->record);
 }
 

@@ -1,0 +1,46 @@
+"""The name that prune --all has deleted may pass to another owner."""
+from harness.copies import copy_data
+from harness.restoring import owners, restored_keys
+from harness.runner import equal, test, true
+from harness.s3_mock import Mock
+from harness.server import Server, free_port, must, temporary_folder
+from harness.snapshots import Encrypted, Repository
+
+
+def expect_one_deletion(repository: Repository) -> None:
+    with Server() as server:
+        repository.backup(server)
+        original = f"--owner={owners(repository)[0]['id']}"
+        server.stop()
+        with Server(folder=copy_data(server, temporary_folder())) as moved:
+            must(moved, "SET", "moved", 1)
+            repository.backup(moved)
+        must(server.start(), "SET", "left", 1)
+        repository.backup(server)
+    repository.run("prune", "--all", original)
+    true("deleted already" in repository.run("prune", "--all", original, status=1), "the id means the other owner now")
+    repository.run("verify")
+    equal(restored_keys(repository), [b"moved"])
+    repository.run("prune", "--all", "--force", original)
+    equal(owners(repository), [])
+
+
+@test("a repeated prune --all does not delete the remaining owner, which has taken over the id")
+def repeated_deletion() -> None:
+    expect_one_deletion(Repository())
+    expect_one_deletion(Encrypted())
+    with Mock() as mock:
+        expect_one_deletion(mock.repository())
+
+
+@test("prune --all deletes each new server at one address")
+def deletion_by_address() -> None:
+    repository = Repository()
+    with Server() as production:
+        repository.backup(production)
+    port = free_port()
+    for _ in range(2):
+        with repository.restore("latest", port=port) as staging:
+            repository.backup(staging)
+        repository.run("prune", "--all", f"--owner={staging.address}")
+        equal(len(owners(repository)), 1)

@@ -1,0 +1,96 @@
+/*
+ * prune_name.c - see prune_name.h.
+ */
+#include "tools/snapshot/maintain/prune_name.h"
+
+#include "base/hash.h"
+#include "persistence/atomic_file.h"
+#include "tools/snapshot/common/progress.h"
+#include "tools/snapshot/timeline/owner_names.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { FILE_NAME_BYTES = 32, FILE_BYTES_MAX = 64 << 20 };
+
+/* ---- Two owners that have become one ---- */
+
+/* Whether a history is an ancestor or a successor of one in its owner's newest backup. */
+static bool is_on_main_line(const struct catalog *c, size_t history)
+{
+    const struct catalog_backup *newest = c->owners[c->histories[history].owner].newest;
+    lsn_t end;
+
+    for (size_t node = 0; newest != NULL && node < newest->manifest.count; node++)
+        if (catalog_descends(c, newest->histories[node], history, &end) || catalog_descends(c, history, newest->histories[node], &end))
+            return true;
+    return newest == NULL;
+}
+
+/* A history that may have been an owner of its own when the operator chose the name; CATALOG_NONE: there is none. */
+static size_t merged_history(const struct catalog *c, size_t owner, const char *name)
+{
+    for (size_t i = 0; i < c->history_count && strcmp(c->owners[owner].id, name) != 0; i++)
+        if (c->histories[i].owner == owner && strncmp(c->histories[i].replid, name, strlen(name)) == 0 && !is_on_main_line(c, i))
+            return i;
+    return c->owners[owner].overlapping;
+}
+
+/* ---- A name that has passed to another owner ---- */
+
+static const char *file_of(const char *name, char out[FILE_NAME_BYTES])
+{
+    snprintf(out, FILE_NAME_BYTES, "deleted-%016" PRIx64, hash_sum(slice_str(name)));
+    return out;
+}
+
+static enum err has_stayed_before(const struct catalog *c, size_t owner, const char *name, bool *out)
+{
+    char file[FILE_NAME_BYTES];
+    struct buf ids = {0};
+    const enum err e = atomic_file_read(c->stored.bare, c->stored.path, file_of(name, file), FILE_BYTES_MAX, &ids);
+
+    *out = false;
+    for (size_t i = 0; i < c->history_count && ids.size > 0 && !*out; i++)
+        *out = c->histories[i].owner == owner && memmem(ids.data, ids.size, c->histories[i].replid, HISTORY_ID_BYTES) != NULL;
+    buf_free(&ids);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err prune_name_record(const struct catalog *c, size_t owner, const char *name)
+{
+    char file[FILE_NAME_BYTES];
+    struct buf ids = {0};
+    enum err e = OK;
+
+    for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++)
+        if (h->owner != owner && h->owner != CATALOG_NONE)
+            buf_append_format(&ids, "%s\n", h->replid);
+    if (ids.size > 0)
+        e = atomic_file_write(c->stored.bare, c->stored.path, file_of(name, file), buf_slice(&ids));
+    if (ids.size > 0 && e == OK && strcmp(name, c->owners[owner].id) != 0)
+        e = atomic_file_write(c->stored.bare, c->stored.path, file_of(c->owners[owner].id, file), buf_slice(&ids));
+    buf_free(&ids);
+    return e;
+}
+
+enum err prune_name_check(const struct catalog *c, size_t owner, const char *name)
+{
+    const size_t merged = merged_history(c, owner, name);
+    char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
+    bool has_stayed;
+
+    TRY(has_stayed_before(c, owner, name, &has_stayed));
+    if (has_stayed)
+        return err_set(ERR_INVALID,
+                       "the owner %.100s has been deleted already. That name now means an owner that was kept then (%s). Nothing was "
+                       "deleted: add --force to delete this one too",
+                       name, owners_describe(c, owner, text));
+    if (merged == CATALOG_NONE)
+        return OK;
+    return err_set(ERR_INVALID,
+                   "owner %s (%s) now includes the master that took over at %s UTC, which may have been listed as %.*s. Nothing was "
+                   "deleted: add --force to delete the backups and the log of both",
+                   c->owners[owner].id, owners_describe(c, owner, text), progress_time(c->histories[merged].started_ms, time),
+                   CATALOG_OWNER_ID_BYTES, c->histories[merged].replid);
+}
