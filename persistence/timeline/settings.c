@@ -50,6 +50,17 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
     }
 }
 
+bool settings_have_neighbour(struct slice text, const char *address)
+{
+    struct buf line = {0};
+    bool found;
+
+    buf_append_format(&line, "\nneighbour %s\n", address);
+    found = text.size > 0 && memmem(text.data, text.size, line.data, line.size) != NULL;
+    buf_free(&line);
+    return found;
+}
+
 struct settings settings_parse(struct slice text)
 {
     struct settings s = {.known = false};

@@ -16,6 +16,7 @@
  *   generation <number>        these two only in an active region
  *   generation-since <unix ms>
  *   generation-confirmed <unix ms>     if it is known: struct archive_generation
+ *   neighbour <host:port>      for its master and for each connected replica
  */
 #ifndef CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
 #define CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
@@ -40,5 +41,7 @@ struct settings {
 };
 
 struct settings settings_parse(struct slice text);
+
+bool settings_have_neighbour(struct slice text, const char *address);
 
 #endif

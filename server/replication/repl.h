@@ -60,4 +60,7 @@ enum err repl_psync(struct repl *r, struct call *c);    /* PSYNC id offset [FAIL
 enum err repl_failover(struct repl *r, struct call *c); /* FAILOVER ... */
 bool repl_is_failing_over(const struct repl *r);        /* that command is in progress; any thread */
 
+/* Appends a line of `prefix` and host:port for this node's master, and for each connected replica while `out` is below bytes_max. */
+void repl_append_neighbours(struct repl *r, const char *prefix, size_t bytes_max, struct buf *out);
+
 #endif

@@ -15,6 +15,24 @@ static void ancestors_line(const struct history *h, struct buf *out)
     buf_append_str(out, "\r\n");
 }
 
+void repl_append_neighbours(struct repl *r, const char *prefix, size_t bytes_max, struct buf *out)
+{
+    pthread_mutex_lock(&r->link.lock);
+    if (node_is_replica(r->node) && strchr(r->link.host, '\n') == NULL)
+        buf_append_format(out, "%s%s:%d\n", prefix, r->link.host, r->link.port);
+    pthread_mutex_unlock(&r->link.lock);
+    pthread_mutex_lock(&r->list.lock);
+    for (const struct replica *p = r->list.replicas; p != NULL && out->size < bytes_max; p = p->next) {
+        char ip[REPL_IP_MAX];
+        int port;
+
+        replica_address(p, ip, &port);
+        if (replica_counts(p) && strchr(ip, '\n') == NULL)
+            buf_append_format(out, "%s%s:%d\n", prefix, ip, port);
+    }
+    pthread_mutex_unlock(&r->list.lock);
+}
+
 void repl_info(void *context, struct buf *out)
 {
     struct repl *r = context;

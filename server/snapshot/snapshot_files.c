@@ -36,6 +36,7 @@
 #include <unistd.h>
 
 enum { HOLD_TRIES = 100 };
+enum { SETTINGS_BYTES_ENOUGH = 8192 }; /* the tools read at most 16 KB */
 
 static enum err failed(const char *path)
 {
@@ -248,6 +249,7 @@ static enum err write_settings(struct node *n, const struct snapshot_files *f, c
     }
     if (!cut_off) /* the data of a replica that does not follow its master yet may be of an earlier generation than the node */
         generation_append(n, &text);
+    repl_append_neighbours(node_replication(n), "neighbour ", SETTINGS_BYTES_ENOUGH, &text);
     e = atomic_file_write(vfs_posix(), log->dir, "settings", buf_slice(&text));
     buf_free(&text);
     return e;

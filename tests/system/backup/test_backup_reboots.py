@@ -2,6 +2,7 @@
 from harness.clock import Clock
 from harness.group import Group
 from harness.powercut import boot_anew
+from harness.replicas import wait_caught_up
 from harness.restoring import now, owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder
@@ -47,14 +48,33 @@ def many_reboots() -> None:
         first = f"--owner={owners(repository)[0]['id']}"
         equal(restored_keys(repository, "--until=latest", "--allow-incomplete", first), [])
         true("--allow-incomplete" not in repository.run("verify", "--restore", status=1), "verify has no such option")
-        server.stop()
-        with Server(folder=server.folder) as at_other_address:
-            repository.backup(at_other_address)
+        repository.backup(server)
     equal(len(restored_keys(repository, f"--owner={owners(repository)[-1]['id']}")), 18)
     for options in ([], ["--until=latest"]):
-        true("too many replication IDs" in refusal_of_latest(repository, *options, first), "a script may still have the old id")
+        true("too many replication IDs" in refusal_of_latest(repository, *options, first), "both were backed up at one address")
         equal(restored_keys(repository, *options, first, "--allow-incomplete"), [])
     repository.run("verify", "--restore")
+
+
+@test("after more failovers than a history can name, the old id of a pair is refused, but not that of another server")
+def many_switches() -> None:
+    repository = Repository()
+    with Server() as unrelated, Server() as master, Server(replicaof=f"127.0.0.1 {master.port}") as replica:
+        for server in (unrelated, master):
+            must(server, "SET", "old", 1)
+            repository.backup(server)
+        for number in range(17):
+            must(master, "SET", "old", number)
+            wait_caught_up(master, replica)
+            must(replica, "REPLICAOF", "NO", "ONE")
+            must(master, "REPLICAOF", "127.0.0.1", replica.port)
+            master, replica = replica, master
+        must(master, "SET", "new", 1)
+        wait_caught_up(master, replica)
+        repository.backup(master)
+    true("too many replication IDs" in refusal_of_latest(repository, f"--owner={replica.address}"), "the old master is a replica now")
+    equal(restored_keys(repository, f"--owner={unrelated.address}"), [b"old"])
+    equal(restored_keys(repository, f"--owner={master.address}"), [b"new", b"old"])
 
 
 @test("a group that has had more replication IDs than a history can name is told why it needs a backup")

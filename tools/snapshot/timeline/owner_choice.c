@@ -104,15 +104,41 @@ static enum err discarded_check(const struct owner_request *q, size_t owner, con
                    c->owners[owner].id, other->id);
 }
 
+static bool is_same_node(const struct manifest_node *a, const struct manifest_node *b)
+{
+    return strcmp(a->address, b->address) == 0 || (a->id[0] != '\0' && strcmp(a->id, b->id) == 0);
+}
+
+/* Whether a node of the earlier backup is in the later one, or is the master or a replica of one that is. In doubt it is. */
+static bool have_common_node(const struct catalog *c, const struct manifest *earlier, const struct manifest *later)
+{
+    struct buf settings = {0};
+    bool found = false;
+
+    for (const struct manifest_node *n = later->nodes; n < later->nodes + later->count && !found; n++) {
+        enum err e;
+
+        buf_clear(&settings);
+        e = stored_read_small(c->stored, n, SETTINGS_PATH, &settings);
+        found = e != OK && e != ERR_NOT_FOUND;
+        for (size_t i = 0; i < earlier->count && !found; i++)
+            found = is_same_node(n, &earlier->nodes[i]) || settings_have_neighbour(buf_slice(&settings), earlier->nodes[i].address);
+    }
+    buf_free(&settings);
+    return found;
+}
+
 /*
- * The latest backup promises no writes that are only in an archive. If the later owner has a backup, --owner is not enough: a script may
- * have had that id since before the split.
+ * The latest backup promises no writes that are only in an archive. Any old server has an unknown past once prune has deleted its first
+ * backups, so an operator who names another owner is believed, unless the two share a node: that name may be from before the split.
  */
-static bool is_only_warned(const struct owner_request *q, const struct catalog_owner *later)
+static bool is_only_warned(const struct owner_request *q, const struct catalog_owner *own, const struct catalog_owner *later)
 {
     if (later->newest == NULL)
         return !q->until->wanted;
-    return q->options->is_inspection && (q->options->owner != NULL || !q->until->wanted);
+    if (!q->options->is_inspection && own->newest != NULL && have_common_node(q->catalog, &own->newest->manifest, &later->newest->manifest))
+        return false;
+    return q->options->owner != NULL || !q->until->wanted;
 }
 
 enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owner)
@@ -128,7 +154,7 @@ enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owne
                 "owner %s may be the same %s as %s and have its later writes. It has had too many replication IDs, from reboots or "
                 "failovers, for the repository to know where it comes from",
                 c->owners[later].id, c->owners[owner].cluster ? "cluster" : "server", c->owners[owner].id);
-    if (q->options->allow_incomplete || is_only_warned(q, &c->owners[later])) {
+    if (q->options->allow_incomplete || is_only_warned(q, &c->owners[owner], &c->owners[later])) {
         fprintf(stderr, "warning: %s\n", err_text());
         return OK;
     }
