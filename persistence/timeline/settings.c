@@ -21,6 +21,8 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
         s->known = s->synchronous || slice_is(value, "no");
     } else if (slice_is(name, "sync-min-copies") && num_parse_u64(value, &number)) {
         s->min_copies = number;
+    } else if (slice_is(name, "tls-cluster")) {
+        s->has_tls_bus = slice_is(value, "yes");
     } else if (slice_is(name, "replica")) {
         s->is_replica = slice_is(value, "yes");
     } else if (slice_is(name, "cut-off")) {

@@ -5,6 +5,7 @@
  *
  *   sync-replication yes|no
  *   sync-min-copies <number>
+ *   tls-cluster yes            only if it is on
  *   replica yes                these two only if the node was one
  *   cut-off yes|no             whether its link to the master was down
  *   last-frame <unix ms>       the time of the last frame of its log, if that is known
@@ -31,7 +32,7 @@ enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
 /* Zeroed: the backup does not record them. */
 struct settings {
     bool known, synchronous, is_replica, is_cut_off;
-    bool is_uncommitted, ends_with_marks;
+    bool is_uncommitted, ends_with_marks, has_tls_bus;
     bool misses_peer; /* shard-agreed is 0 */
     uint64_t min_copies;
     lsn_t unchanged_since; /* if ends_with_marks */

@@ -233,6 +233,8 @@ static enum err write_settings(struct node *n, const struct snapshot_files *f, c
 
     buf_append_format(&text, "sync-replication %s\nsync-min-copies %d\n", repl_sync_is_on(node_replication(n)) ? "yes" : "no",
                       (int)config_int(node_config(n), "sync-min-copies"));
+    if (config_bool(node_config(n), "tls-cluster"))
+        buf_append_str(&text, "tls-cluster yes\n");
     if (node_is_replica(n))
         buf_append_format(&text, "replica yes\ncut-off %s\n", cut_off ? "yes" : "no");
     if (log->last_frame_ms != 0)

@@ -194,13 +194,13 @@ void layout_nodes_conf(const struct layout *l, size_t node, struct buf *out)
     buf_append_str(out, "\n");
 }
 
-void layout_server_options(const struct layout *l, size_t node, struct buf *out)
+void layout_server_options(const struct layout *l, size_t node, bool is_tls, struct buf *out)
 {
     const struct layout_node *n = &l->nodes[node];
 
     buf_append_str(out, " --cluster-enabled yes");
     if (n->ip[0] != '\0')
-        buf_append_format(out, " --port %d", n->port);
-    if (n->ip[0] != '\0' && n->bus_port != n->port + BUS_PORT_OFFSET)
+        buf_append_format(out, " --%s %d", is_tls ? "tls-port" : "port", n->port);
+    if (n->ip[0] != '\0' && (is_tls || n->bus_port != n->port + BUS_PORT_OFFSET)) /* tls.md sets cluster-port in the file */
         buf_append_format(out, " --cluster-port %d", n->bus_port);
 }

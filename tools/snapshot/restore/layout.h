@@ -35,7 +35,7 @@ void layout_folder(const struct layout *l, size_t node, const char *parent, char
 
 void layout_nodes_conf(const struct layout *l, size_t node, struct buf *out);
 
-/* The options of cairn-server that put the node at its address, with a space before each. */
-void layout_server_options(const struct layout *l, size_t node, struct buf *out);
+/* The options of cairn-server that put the node at its address, with a space before each. is_tls: it has tls-cluster yes. */
+void layout_server_options(const struct layout *l, size_t node, bool is_tls, struct buf *out);
 
 #endif

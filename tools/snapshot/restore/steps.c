@@ -45,7 +45,7 @@ static bool is_of_group(const struct source *s)
 
 /* ---- Starting a node ---- */
 
-static void options_print(const struct restore_folders *f, const struct layout *l, size_t node, const char *dir)
+static void options_print(const struct restore_folders *f, const struct layout *l, size_t node, const char *dir, bool is_tls)
 {
     const struct source *s = source_of(f, node);
     struct buf line = {0};
@@ -53,7 +53,7 @@ static void options_print(const struct restore_folders *f, const struct layout *
     printf(" --dir");
     word_print(dir);
     if (l->count > 0)
-        layout_server_options(l, node, &line);
+        layout_server_options(l, node, is_tls, &line);
     if (s->databases != DEFAULT_DATABASES)
         buf_append_format(&line, " --databases %" PRIu64, s->databases);
     if (s->settings.synchronous && !is_of_group(s))
@@ -70,14 +70,14 @@ static void start_print(const struct restore_folders *f, const struct layout *l,
     printf("    chown -R " USER ":" USER);
     word_print(dir);
     printf("\n    runuser -u " USER " -- cairn-server " CONFIGURATION);
-    options_print(f, l, node, dir);
+    options_print(f, l, node, dir, source_of(f, 0)->settings.has_tls_bus);
     printf("%s\n", l->count > 0 ? " --cluster-config-file nodes.conf" : "");
 }
 
 static void trial_print(const struct restore_folders *f, const struct layout *l, size_t node, const char *dir)
 {
     printf("cairn-server");
-    options_print(f, l, node, dir);
+    options_print(f, l, node, dir, false);
     putchar('\n');
 }
 
@@ -139,6 +139,7 @@ static void meet_print(const struct rejoin *r)
                r->bus_port, r->host, r->port);
     else
         printf("    redis-cli -h NEW-HOST -p NEW-PORT CLUSTER MEET IP PORT CLUSTER-PORT\n    redis-cli --cluster check IP:PORT\n");
+    printf("Add your options for TLS and for the password to each redis-cli command.\n");
 }
 
 /* The folder has the data but not the group's id, so it founds a new group and never joins the old one. */
