@@ -50,6 +50,18 @@ size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u)
     return CATALOG_NONE;
 }
 
+size_t rivals_find_at_address(const struct catalog *c, size_t owner, const struct until *u)
+{
+    for (size_t i = 0; i < c->owner_count; i++) {
+        const struct catalog_owner *other = &c->owners[i];
+
+        if (i != owner && other->newest == NULL && (other->origin == CATALOG_RESTORED || other->twin == owner) &&
+            is_rival(c, owner, other, u))
+            return i;
+    }
+    return CATALOG_NONE;
+}
+
 static bool are_different_groups(const struct catalog_owner *a, const struct catalog_owner *b)
 {
     return a->group_id != NULL && b->group_id != NULL && strcmp(a->group_id, b->group_id) != 0;

@@ -11,6 +11,12 @@
 size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u);
 
 /*
+ * The same if the operator has named the owner by an address. Only backups record addresses, so a rival without one may be at that address
+ * now. This counts only rivals that may have replaced the owner, and not those that run beside it.
+ */
+size_t rivals_find_at_address(const struct catalog *c, size_t owner, const struct until *u);
+
+/*
  * An owner whose past is unknown (catalog_has_unknown_past), and that began after this one had ended and by that moment. It may be the same
  * server or cluster. One without a backup is preferred, because its writes cannot be restored at all. CATALOG_NONE: none.
  */

@@ -63,7 +63,7 @@ add_executable(cairn-snapshot
     maintain/listing.c
     maintain/look.c
     maintain/prune.c
-    maintain/prune_name.c
+    maintain/prune_guard.c
     maintain/remote.c
     maintain/search.c
     cairn_snapshot.c

@@ -12,7 +12,7 @@
 #include "base/alloc.h"
 #include "persistence/timeline/sources.h"
 #include "persistence/timeline/stale.h"
-#include "tools/snapshot/maintain/prune_name.h"
+#include "tools/snapshot/maintain/prune_guard.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
 #include "tools/snapshot/repository/repository.h"
@@ -424,7 +424,7 @@ static enum err prune_all(struct prune *p)
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &p->only));
     if (owner_name != NULL && delete_all && !force)
-        TRY(prune_name_check(c, p->only, owner_name));
+        TRY(prune_guard_check(c, p->only, owner_name));
     if ((e = originals_check(c, p->only, pruned_until())) != OK)
         return err_context(e, "nothing was deleted");
     p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
@@ -435,7 +435,7 @@ static enum err prune_all(struct prune *p)
     if (e != OK)
         return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");
     TRY(record_backups(p));
-    if (delete_all && !dry_run && (named = prune_name_record(c, p->only, owner_name)) != ERR_NO_SPACE)
+    if (delete_all && !dry_run && (named = prune_guard_record(c, p->only, owner_name)) != ERR_NO_SPACE)
         TRY(named);
     for (size_t i = 0; i < c->backup_count; i++) {
         printf("%s %s of %s%s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
@@ -447,7 +447,7 @@ static enum err prune_all(struct prune *p)
     TRY(sweep(p));
     TRY(sweep_log(p));
     if (named == ERR_NO_SPACE) /* only the deletion has made room */
-        TRY(prune_name_record(c, p->only, owner_name));
+        TRY(prune_guard_record(c, p->only, owner_name));
     return pruned_save(&p->record);
 }
 

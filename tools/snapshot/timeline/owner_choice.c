@@ -165,18 +165,27 @@ enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owne
     return err_context(e, "take a backup%s", q->options->is_inspection ? "" : ", or add --allow-incomplete for the earlier data");
 }
 
+/* The other names are addresses and the names of groups. */
+static bool is_id(const char *name)
+{
+    return strlen(name) >= CATALOG_OWNER_ID_BYTES && name[strspn(name, "0123456789abcdef")] == '\0';
+}
+
 enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
 {
     const struct catalog *c = q->catalog;
-    const size_t rival = rivals_find(c, owner, q->until);
+    const char *name = q->options->owner;
+    const size_t rival = name == NULL   ? rivals_find(c, owner, q->until)
+                         : !is_id(name) ? rivals_find_at_address(c, owner, q->until)
+                                        : CATALOG_NONE;
 
-    if (q->options->owner != NULL)
-        return OK;
     if (rival != CATALOG_NONE) {
         owners_print_choices(c);
-        return err_set(ERR_INVALID, "two histories may continue from that data, %s and %s: choose one with --owner", c->owners[owner].id,
-                       c->owners[rival].id);
+        return err_set(ERR_INVALID, "two histories may continue from that data, %s and %s: choose one with --owner and its id",
+                       c->owners[owner].id, c->owners[rival].id);
     }
+    if (name != NULL)
+        return OK;
     for (const struct catalog_owner *other = c->owners; other < c->owners + c->owner_count; other++)
         if (other->origin == CATALOG_DISCARDED && other->from == owner && other->wrote && other->started_ms <= q->until->time_ms &&
             q->options->ignored_generation == 0 && q->until->time_ms != INT64_MAX)

@@ -1,7 +1,7 @@
 /*
- * prune_name.c - see prune_name.h.
+ * prune_guard.c - see prune_guard.h.
  */
-#include "tools/snapshot/maintain/prune_name.h"
+#include "tools/snapshot/maintain/prune_guard.h"
 
 #include "base/hash.h"
 #include "persistence/atomic_file.h"
@@ -57,7 +57,7 @@ static enum err has_stayed_before(const struct catalog *c, size_t owner, const c
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-enum err prune_name_record(const struct catalog *c, size_t owner, const char *name)
+enum err prune_guard_record(const struct catalog *c, size_t owner, const char *name)
 {
     char file[FILE_NAME_BYTES];
     struct buf ids = {0};
@@ -74,9 +74,27 @@ enum err prune_name_record(const struct catalog *c, size_t owner, const char *na
     return e;
 }
 
-enum err prune_name_check(const struct catalog *c, size_t owner, const char *name)
+/* ---- The only backup of a successor ---- */
+
+static size_t dependent_of(const struct catalog *c, size_t owner)
 {
-    const size_t merged = merged_history(c, owner, name);
+    for (size_t i = 0; i < c->owner_count; i++) {
+        const struct catalog_owner *o = &c->owners[i];
+
+        if (o->newest != NULL || !o->wrote || o->origin == CATALOG_DISCARDED || o->seen_ms <= c->owners[owner].seen_ms)
+            continue;
+        for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+            if (b->owner == owner && catalog_is_continued_by(c, b, i))
+                return i;
+    }
+    return CATALOG_NONE;
+}
+
+/* ---- All of these ---- */
+
+enum err prune_guard_check(const struct catalog *c, size_t owner, const char *name)
+{
+    const size_t merged = merged_history(c, owner, name), dependent = dependent_of(c, owner);
     char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
     bool has_stayed;
 
@@ -86,6 +104,11 @@ enum err prune_name_check(const struct catalog *c, size_t owner, const char *nam
                        "the owner %.100s has been deleted already. That name now means an owner that was kept then (%s). Nothing was "
                        "deleted: add --force to delete this one too",
                        name, owners_describe(c, owner, text));
+    if (dependent != CATALOG_NONE)
+        return err_set(ERR_INVALID,
+                       "owner %s has gone on from the backups of %s, and cannot be restored without them. Nothing was deleted: take a "
+                       "backup of it first, or add --force",
+                       c->owners[dependent].id, c->owners[owner].id);
     if (merged == CATALOG_NONE)
         return OK;
     return err_set(ERR_INVALID,

@@ -1,10 +1,10 @@
-"""The name that prune --all has deleted may pass to another owner."""
-from harness.copies import copy_data
-from harness.restoring import owners, restored_keys
+"""prune --all does not delete more than the operator meant."""
+from harness.copies import copy_data, keys_by_owner
+from harness.restoring import owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
 from harness.server import Server, free_port, must, temporary_folder
-from harness.snapshots import Encrypted, Repository
+from harness.snapshots import Encrypted, Repository, archived, archiving
 
 
 def expect_one_deletion(repository: Repository) -> None:
@@ -44,3 +44,20 @@ def deletion_by_address() -> None:
             repository.backup(staging)
         repository.run("prune", "--all", f"--owner={staging.address}")
         equal(len(owners(repository)), 1)
+
+
+@test("until a restored server has a backup, its address does not mean the lost one, and prune --all keeps its base")
+def restored_without_backup() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as lost:
+        repository.backup(lost)
+        old_id = f"--owner={owners(repository)[0]['id']}"
+    with repository.restore("latest", port=lost.port, **archiving(repository)) as restored:
+        must(restored, "SET", "after", 1)
+        archived(restored)
+        true("two histories" in refusal_of_latest(repository, "--until=latest", f"--owner={lost.address}"), "both have had that address")
+        equal(keys_by_owner(repository, "--until=latest"), [[], [b"after"]])
+        true("take a backup" in repository.run("prune", "--all", old_id, status=1), "the new archive needs the old backup")
+        repository.backup(restored)
+    repository.run("prune", "--all", old_id)
+    equal(restored_keys(repository, "--until=latest"), [b"after"])
