@@ -151,6 +151,14 @@ static enum err read_one(struct vfs *vfs, const char *dir, const char *name, str
     return e == OK ? OK : err_context(e, "%s", dir);
 }
 
+enum err archive_load(struct vfs *vfs, const char *dir, const struct archive_run *r, struct archive_run *out)
+{
+    char name[ARCHIVE_NAME_BYTES + 8];
+
+    run_name(r, SUFFIX, name);
+    return read_one(vfs, dir, name, out);
+}
+
 enum err archive_runs(struct vfs *vfs, const char *dir, struct archive_run **out, size_t *count)
 {
     struct names found = {.count = 0};

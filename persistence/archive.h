@@ -67,6 +67,9 @@ enum err archive_add(struct vfs *vfs, const char *dir, struct archive_run *r, co
 /* Says how far the run is. */
 enum err archive_save(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
 
+/* Reads what the repository says of this run now. */
+enum err archive_load(struct vfs *vfs, const char *dir, const struct archive_run *r, struct archive_run *out) WARN_UNUSED;
+
 /* Records that the master is stopping, so that nobody waits for its next round. Any later round makes the record void. */
 enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
 enum err archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out) WARN_UNUSED;

@@ -247,6 +247,14 @@ static enum err run_continue(struct archiver *a, const struct history *h, struct
     return run_begin(a, h, run);
 }
 
+/* As when a file server fails over to a replica that lags. A text that cannot be read is written again by this round. */
+static bool is_set_back(const struct archiver *a)
+{
+    struct archive_run there;
+
+    return archive_load(a->place.vfs, a->place.dir, &a->run, &there) == OK && there.reached < a->saved_run.reached;
+}
+
 enum err archiver_notice_loss(struct archiver *a)
 {
     struct archive_notes there = {0};
@@ -255,7 +263,7 @@ enum err archiver_notice_loss(struct archiver *a)
     if (a->run.replid[0] == '\0')
         return OK;
     TRY(archive_has_history(a->place.vfs, a->place.dir, &a->run, &has_history));
-    if (!has_history)
+    if (!has_history || is_set_back(a))
         a->run.replid[0] = '\0';
     else if (archive_notes_load(a->place.vfs, a->place.dir, &a->run, &there) != OK || there.changes.count != a->notes.changes.count)
         a->notes_saved = false;

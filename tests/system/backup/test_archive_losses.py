@@ -6,10 +6,11 @@ import time
 
 from harness.pushing import archive_rounds, archiving_and_pushed, folder_and_bucket, metadata, restored_rounds, segments
 from harness.replicas import follow, wait_caught_up
+from harness.restoring import restored_keys
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock, error
 from harness.server import Server, must, temporary_folder, wait_until
-from harness.snapshots import Repository, archiving, utc
+from harness.snapshots import Repository, archived, archiving, set_interval, utc
 
 
 @test("a running master whose archive is pruned completely begins a new one, and other owners can be restored")
@@ -133,3 +134,23 @@ def early_retry() -> None:
         with Server() as other:
             repository.backup(other)
         wait_until(lambda: node.info("archive")["archive_last_error"] == "", 60, "the next attempt succeeds")
+
+
+@test("a master archives again what a repository has lost by going back to an earlier state")
+def set_back() -> None:
+    repository, earlier = Repository(), os.path.join(temporary_folder(), "earlier")
+    with Server(**archiving(repository)) as node:
+        repository.backup(node)
+        archived(node)
+        node.pause()
+        shutil.copytree(repository.path, earlier)
+        node.resume()
+        must(node, "SET", "lost", 1)
+        archived(node)
+        set_interval(node, 3600)
+        os.rename(repository.path, earlier + ".later")
+        os.rename(earlier, repository.path)
+        must(node, "SET", "next", 1)
+        node.stop()
+    repository.run("verify")
+    equal(restored_keys(repository, "--until=latest"), [b"lost", b"next"])
