@@ -132,9 +132,14 @@ static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t
 }
 
 /* Keys also expire on an old master that no client uses. */
+static msec_t first_served_write(struct grouping *g, size_t history, lsn_t from, msec_t after_ms)
+{
+    return first_of(g, history, (struct catalog_writes){.from = from, .after_ms = after_ms, .without_expiries = true});
+}
+
 static bool has_served_writes(struct grouping *g, size_t history, lsn_t from, msec_t after_ms)
 {
-    return first_of(g, history, (struct catalog_writes){.from = from, .after_ms = after_ms, .without_expiries = true}) != 0;
+    return first_served_write(g, history, from, after_ms) != 0;
 }
 
 /* The first sign of a master may be from after it had been replaced, as when prune has deleted its earlier backups. */
@@ -225,11 +230,16 @@ static bool has_clearly_outlived(msec_t both_since_ms, msec_t old_seen_ms, msec_
     return young_seen_ms - old_seen_ms >= old_seen_ms - both_since_ms;
 }
 
+/* An operator who soon makes an old master a replica has given up the writes of clients that had strayed there. */
+static bool was_given_up(const struct catalog *c, size_t earlier, size_t later)
+{
+    return c->histories[earlier].seen_ms - c->histories[later].started_ms < STRAY_MS_MAX && copies_gave_way_to(c, earlier, later);
+}
+
 /*
  * In a failover the old master may live a little longer, but it takes no more writes and soon ends or steps down. It runs side by side with
  * the new one if it has data that the new one lacks in a backup, or if it goes on writing. Unless it has stepped down, it is enough
- * that it has any writes that the new one lacks, or that it stays for most of the new one's life. An operator who soon makes it a replica
- * has given up the writes of clients that had strayed there.
+ * that it has any writes that the new one lacks, or that it stays for most of the new one's life.
  */
 static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 {
@@ -242,7 +252,7 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
         return true;
     if (!overlap(old, young))
         return false;
-    if (old->seen_ms - young->started_ms < STRAY_MS_MAX && copies_gave_way_to(g->c, earlier, later))
+    if (was_given_up(g->c, earlier, later))
         return false;
     if (has_served_writes(g, earlier, branch, young->started_ms))
         return true;
@@ -453,6 +463,16 @@ static bool has_ended_for_good(const struct catalog *c, size_t owner)
            (generations_outlives(c, owner, successor_ms, o->seen_ms) && has_clearly_outlived(o->started_ms, o->seen_ms, successor_ms));
 }
 
+/* Writes from before the promotion count in any case, because only this history may have archived them. */
+static bool has_data_of_its_own(struct grouping *g, size_t history, size_t successor)
+{
+    const lsn_t branch = catalog_branch(g->c, history, successor);
+    const msec_t written_ms = first_served_write(g, history, branch, 0);
+
+    return has_backup_beyond(g->c, history, branch, 0) ||
+           (written_ms != 0 && (written_ms <= g->c->histories[successor].started_ms || !was_given_up(g->c, history, successor)));
+}
+
 /* An old master that was rebooted has a history of its own, even if it only idled until it was stopped or made a replica. */
 static bool is_redundant(struct grouping *g, size_t owner)
 {
@@ -465,12 +485,9 @@ static bool is_redundant(struct grouping *g, size_t owner)
         return false;
     if (!has_ended_for_good(c, owner))
         return false;
-    for (size_t i = 0; i < c->history_count; i++) {
-        const lsn_t branch = catalog_branch(c, i, o->from_history);
-
-        if (c->histories[i].owner == owner && (has_served_writes(g, i, branch, 0) || has_backup_beyond(c, i, branch, 0)))
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner == owner && has_data_of_its_own(g, i, o->from_history))
             return false;
-    }
     return true;
 }
 

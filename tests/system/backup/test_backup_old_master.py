@@ -75,12 +75,13 @@ def with_lost_write() -> None:
         equal(len(owners(repository)), 2)
 
 
-@test("the successor has the id once an old master that took a stray write follows it")
-def stray_write() -> None:
+def expect_stray_write_given_up(reboots: bool) -> None:
     repository = Repository()
     with pair(repository) as (old, new):
         production = id_option(repository)
         fail_over(old, new)
+        if reboots:
+            boot_anew(old)
         must(old.start(), "SET", "stray", 1)
         archived(old, new)
         follow(repository, old, new)
@@ -88,6 +89,16 @@ def stray_write() -> None:
         archive_for_a_while(new)
     equal(len(owners(repository)), 1)
     equal(restored_keys(repository, "--until=latest", production), [b"common", b"promoted"])
+
+
+@test("the successor has the id once an old master that took a stray write follows it")
+def stray_write() -> None:
+    expect_stray_write_given_up(reboots=False)
+
+
+@test("the successor is the only owner once a rebooted old master that took a stray write follows it")
+def stray_write_after_reboot() -> None:
+    expect_stray_write_given_up(reboots=True)
 
 
 def outlive(repository: Repository, stray: Sequence[str] = ()) -> str:
