@@ -158,6 +158,19 @@ static enum err read_view(const struct run *r, const struct member *m, struct no
     return e;
 }
 
+/* Gossip tells neither the slots nor the master of a node, so a closed node has these only from a node that had the secret. */
+static enum err require_proven(const struct member *open, const struct node_table *view, const struct node_table *trusted)
+{
+    const struct node_row *own = node_table_myself(view), *row = own != NULL ? node_table_find(trusted, own->id) : NULL;
+
+    if (row == NULL || row->slot_count > 0 || row->master[0] != '\0')
+        return OK;
+    return err_set(ERR_INVALID,
+                   "%s has no secret, no slots and no master, so it may be a stranger that has met an open node. If it is a member, give "
+                   "it the present secret with CONFIG SET. Otherwise stop it, and run CLUSTER FORGET %s on all nodes",
+                   NET_ENDPOINT_TEXT(open->address), row->id);
+}
+
 static enum err require_known(const struct run *r, const struct member *open, const struct node_table *trusted)
 {
     struct node_table *view = xcalloc(1, sizeof *view);
@@ -169,6 +182,8 @@ static enum err require_known(const struct run *r, const struct member *open, co
                         "%s has no secret and knows %s, which the other nodes do not know. If that is no member, stop it, and run "
                         "CLUSTER FORGET %s on the node without a secret",
                         NET_ENDPOINT_TEXT(open->address), NET_ENDPOINT_TEXT(&row->endpoint), row->id);
+    if (e == OK)
+        e = require_proven(open, view, trusted);
     node_table_fini(view);
     free(view);
     return e;

@@ -206,6 +206,24 @@ def lost_secret() -> None:
         equal(field(c.nodes, "bus_secret"), {"on"})
 
 
+@test("a stranger that a repaired node has passed on does not get the next secret")
+def stranger_by_gossip() -> None:
+    with cluster(cluster_secret=FIRST) as c, Server(cluster=True) as stranger:
+        seed, forgetful = c.nodes[0], c.nodes[2]
+        must(forgetful, "CONFIG", "SET", "cluster-secret", "")
+        must(stranger, "CLUSTER", "MEET", "127.0.0.1", forgetful.port)
+        name = must(stranger, "CLUSTER", "MYID")
+        wait_until(lambda: name in must(forgetful, "CLUSTER", "NODES"), 60, "the open node knows the stranger")
+        must(forgetful, "CONFIG", "SET", "cluster-secret", FIRST)
+        wait_until(lambda: all(name in must(node, "CLUSTER", "NODES") for node in c.nodes), 60, "gossip has spread the stranger")
+        says(tool("secret", seed.address, "set", SECOND, status=1), f"{stranger.address} has no secret")
+        equal(must(stranger, "CONFIG", "GET", "cluster-secret")[1], b"")
+        stranger.kill()
+        for node in c.nodes:
+            must(node, "CLUSTER", "FORGET", name)
+        tool("secret", seed.address, "set", SECOND)
+
+
 @test("unusable secrets, a Redis node and a missing node are refused before anything changes")
 def _() -> None:
     with cluster(binaries=[None, None, REDIS]) as c:
