@@ -1,10 +1,12 @@
 /*
  * regroup.c - two lists in turn: the first adds the new nodes and drops the dead ones that leave, and the second drops the others.
  *
- * The master gets each list last. Until then nothing has changed for the group, and a second run begins from the same list.
+ * The master gets each list last, so until then nothing has changed for the group. A change begins from the list that most running nodes
+ * of the active region have, or else from the master's: a node that has missed a change may have become the master.
  */
 #include "cluster/admin/regroup.h"
 
+#include "base/alloc.h"
 #include "cluster/admin/info_text.h"
 #include "cluster/admin/operation_priv.h"
 #include "cluster/admin/provision.h"
@@ -123,6 +125,9 @@ static enum err add_entry(struct change *c, size_t index, const struct answer *s
     for (size_t i = 0; i < c->wanted->leaving_count; i++)
         entry.leaves |= !entry.joins && census_node_is_at(n, &c->wanted->leaving[i]);
     entry.is_listed = entry.joins || lists(setting_of(settings, "group-nodes"), n);
+    if (!entry.is_listed && !entry.leaves && n->answered && n->row.is_standby)
+        return err_set(ERR_INVALID, "only some nodes have the standby node %s in their group-nodes: name it in add, or remove it first",
+                       ADDRESS_OF(n));
     entry.leaves |= !entry.is_listed;
     if (c->count == ENTRIES_MAX)
         return err_set(ERR_INVALID, "a group has at most %d nodes", NODES_MAX);
@@ -132,8 +137,8 @@ static enum err add_entry(struct change *c, size_t index, const struct answer *s
     return OK;
 }
 
-/* A seed with an older list than the master's would make a node drop out unasked. */
-static enum err require_all_known(const struct change *c, struct slice list)
+/* A seed with an older list would make a node drop out unasked. */
+static enum err require_all_known(const struct change *c, const struct census_node *source, struct slice list)
 {
     while (list.size > 0) {
         const struct slice address = info_text_take(&list, ' ');
@@ -142,23 +147,55 @@ static enum err require_all_known(const struct change *c, struct slice list)
         for (size_t i = 0; i < c->count; i++)
             known |= lists(address, c->entries[i].node);
         if (!known)
-            return err_set(ERR_INVALID, "%s has another group-nodes than the master: name the master %s instead",
-                           NET_ENDPOINT_TEXT(&c->wanted->seed), ADDRESS_OF(c->master));
+            return err_set(ERR_INVALID, "%s has another group-nodes than %s %s instead", NET_ENDPOINT_TEXT(&c->wanted->seed),
+                           source == c->master ? "the master: name the master" : "most nodes: name", ADDRESS_OF(source));
     }
     return OK;
 }
 
+static bool has_a_say(const struct census_node *n)
+{
+    return n->is_member && n->answered && !n->row.is_standby;
+}
+
+/* settings: by node. */
+static bool has_usual_list(const struct census *census, const struct answer *settings, size_t node)
+{
+    size_t asked = 0, same = 0;
+
+    for (size_t i = 0; i < census->count; i++) {
+        if (!has_a_say(&census->nodes[i]))
+            continue;
+        asked++;
+        same += slice_equal(setting_of(&settings[i], "group-nodes"), setting_of(&settings[node], "group-nodes"));
+    }
+    return has_a_say(&census->nodes[node]) && 2 * same > asked;
+}
+
+static enum err add_entries(struct change *c, struct answer *settings)
+{
+    const struct census *census = c->census;
+    size_t source = (size_t)(c->master - census->nodes);
+
+    for (size_t i = 0; i < census->count; i++)
+        if (has_a_say(&census->nodes[i]))
+            TRY(ADMIN_ASK(c->admin, &census->nodes[i].endpoint, &settings[i], "CONFIG", "GET", "group-*"));
+    for (size_t i = 0; i < census->count && !has_usual_list(census, settings, source); i++)
+        if (has_usual_list(census, settings, i))
+            source = i;
+    for (size_t i = 0; i < census->count; i++)
+        TRY(add_entry(c, i, &settings[source]));
+    return require_all_known(c, &census->nodes[source], setting_of(&settings[source], "group-nodes"));
+}
+
 static enum err read_entries(struct change *c)
 {
-    struct answer settings;
-    enum err e = OK;
+    struct answer *settings = xcalloc(c->census->count, sizeof *settings);
+    const enum err e = add_entries(c, settings);
 
-    TRY(ADMIN_ASK(c->admin, &c->master->endpoint, &settings, "CONFIG", "GET", "group-*"));
-    for (size_t i = 0; i < c->census->count && e == OK; i++)
-        e = add_entry(c, i, &settings);
-    if (e == OK)
-        e = require_all_known(c, setting_of(&settings, "group-nodes"));
-    answer_free(&settings);
+    for (size_t i = 0; i < c->census->count; i++)
+        answer_free(&settings[i]);
+    free(settings);
     return e;
 }
 
