@@ -68,7 +68,7 @@ bool census_node_is_at(const struct census_node *n, const struct net_endpoint *a
 /* Whether a member has been reset, and the others have yet to forget it. */
 bool census_node_has_left(const struct census *c, const struct census_node *n);
 
-/* Whether the node says that its region is active, although the seed takes it for the standby. */
+/* Whether the node says that its region is active, or leads a group without regions, although the seed takes it for the standby. */
 bool census_node_is_rival(const struct census_node *n);
 
 bool census_node_is_standby_of(const struct census_node *n, const struct census_node *master);

@@ -27,7 +27,9 @@ void census_find_regions(struct census *c)
 
 bool census_node_is_rival(const struct census_node *n)
 {
-    return n->is_member && n->row.is_standby && info_text_is(census_info(n), "region_role", "active");
+    const struct slice info = census_info(n), role = info_text_field(info, "region_role");
+
+    return n->is_member && n->row.is_standby && (role.size > 0 ? slice_is(role, "active") : info_text_is(info, "group_role", "master"));
 }
 
 bool census_node_is_standby_of(const struct census_node *n, const struct census_node *master)

@@ -160,6 +160,9 @@ static void forget_former_nodes(struct cluster *c, const struct sync_record *rec
         if (!membership_has_ended(c, n) || sync_record_find(record, n->id) != NULL)
             continue;
         action_log(c, LOG_NOTICE, "Forgot node %s, which is no longer in the group", n->id);
+        if (is_removed(c, n) && node_is_standby(n) && !node_is_standby(c->myself))
+            action_log(c, LOG_WARNING, "group-nodes no longer lists the standby node %s. A promotion of its region will not stop this one",
+                       n->id);
         if (is_removed(c, n))
             removal_add(c, n);
         handshake_remove_node(c, n);

@@ -195,6 +195,12 @@ static void explain_mistake(const struct cluster *c, const struct contact *k, st
 
     if (has_joined && !group_includes(c, &k->hello) && mismatch.kind != OBSTACLE_NAME)
         buf_append_format(out, "%s is in group-nodes, but it belongs to another group with the same name.", NAME(&k->address));
+    else if (has_joined && node_is_standby(c->myself) && contact_node(c, k) == membership_master(c) && mismatch.kind == OBSTACLE_LIST &&
+             !contact_is_listed_by(&k->hello, c->myself))
+        buf_append_format(out,
+                          "The master %s does not have this standby node in its group-nodes, and may not step down after a promotion. "
+                          "Stop this node, or add it again.",
+                          NAME(&k->address));
     else if (mismatch.kind != OBSTACLE_NONE)
         explain(c, mismatch, out);
     else if (answers && (k->hello.flags & HELLO_HAS_DATA) != 0)

@@ -79,6 +79,36 @@ def replaced() -> None:
         equal(ask(r.east[0], "GET", "key"), "west")
 
 
+@test("add gives a master with an old group-nodes the list of the others, and does not remove the standby", seconds=240)
+def master_with_old_list() -> None:
+    with RegionGroup() as r:
+        r.settle()
+        master = r.masters()[0]
+        other = next(node for node in r.east if node is not master)
+        whole = must(other, "CONFIG", "GET", "group-nodes")[1]
+        must(master, "CONFIG", "SET", "group-nodes", " ".join(node.listed_address for node in r.east))
+        wait_until(lambda: all("may not step down" in node.state()["group_waiting_for"] for node in r.west), 60, "the standby notices")
+        true("most nodes" in tool("add", master.address, master.address, status=1), "the master does not know the standby")
+        tool("add", other.address, master.address)
+        for node in r.nodes:
+            equal(sorted(must(node, "CONFIG", "GET", "group-nodes")[1].split()), sorted(whole.split()))
+        promote_west(r)
+        r.start(r.east)
+        wait_until(lambda: all(node.state().get("region_role") == "standby" for node in r.east), 60, "the east becomes the standby")
+
+
+@test("check finds a group's old region that has returned with its files from before the standby", seconds=240)
+def files_without_regions() -> None:
+    with RegionGroup() as r:
+        promote_west(r)
+        for node in r.east:
+            node.options.update(region=None, group_nodes=[node.listed_address for node in r.east])
+            Path(node.folder, "node.conf").unlink(missing_ok=True)
+        r.start(r.east)
+        wait_for_log(r.east[0], "group-nodes no longer lists the standby node")
+        wait_until(lambda: "Both regions are active" in r.west[0].tool("check", r.west[0].address).stdout, 60, "check says so", 1)
+
+
 @test("a group's region with an old group-nodes does not take the standby nodes that it lacks for removed", seconds=240)
 def old_list() -> None:
     with RegionGroup() as r:
