@@ -50,7 +50,8 @@ struct group_core {
     unsigned contact_count;
     uint64_t list; /* a digest of group-nodes and group-witnesses */
     msec_t list_since;
-    bool review_due; /* a contact, the list or the record may have changed in this step */
+    uint64_t list_term; /* in which the list last changed while this process ran; 0: it has not */
+    bool review_due;    /* a contact, the list or the record may have changed in this step */
 
     struct hello hello;     /* this node's */
     struct buf hello_bytes; /* and its encoding */

@@ -153,8 +153,10 @@ static void read_list(struct cluster *c)
         buf_append_format(&text, "%s %u %u %d%s\n", a->host, a->port, a->bus_port, a->witness, a->region);
     digest = hash_sum(buf_slice(&text));
     buf_free(&text);
-    if (digest != c->group->list)
+    if (digest != c->group->list) {
         c->group->list_since = c->now;
+        c->group->list_term = c->group->term;
+    }
     c->group->list = digest;
     c->group->review_due = true;
     contact_arrange(c);

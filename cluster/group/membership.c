@@ -215,6 +215,18 @@ static bool add_witness(struct cluster *c, struct sync_record *record)
     return false;
 }
 
+/* A master may have missed the addition of a node. Its list overrules the others only if it was set during this term. */
+static bool is_kept_by_others(const struct cluster *c, const struct sync_record *record, const struct node *n)
+{
+    unsigned count = 0;
+
+    if (c->group->list_term == record->term || contact_is_listed(c, n))
+        return false;
+    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count; k++)
+        count += k->state == CONTACT_ANSWERS && sync_record_has_witness(record, k->id) && contact_is_listed_by(&k->hello, n);
+    return 2 * count > record->witness_count;
+}
+
 /* A witness goes only when its replacement is in, or the list is shorter. So a list with wrong addresses removes nobody. */
 static bool remove_witness(struct cluster *c, struct sync_record *record, bool reachable)
 {
@@ -224,7 +236,8 @@ static bool remove_witness(struct cluster *c, struct sync_record *record, bool r
         const struct node *n = c->nodes[i];
         struct sync_record next;
 
-        if (!sync_record_has_witness(record, n->id) || should_witness(c, n) || round_reaches(c, n) != reachable)
+        if (!sync_record_has_witness(record, n->id) || should_witness(c, n) || round_reaches(c, n) != reachable ||
+            is_kept_by_others(c, record, n))
             continue;
         next = *record;
         sync_record_remove_witness(&next, n->id);

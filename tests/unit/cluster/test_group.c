@@ -330,6 +330,26 @@ START_TEST(list__without_the_master_makes_it_hand_over_and_leave)
 }
 END_TEST
 
+START_TEST(list__that_is_older_than_the_masters_term_removes_no_node_that_the_others_list)
+{
+    const struct group_failover to_c = {.host = "c", .port = 1};
+
+    start("abc");
+    net_set_list(&net, "abd", "a:1 b:1 c:1 d:1", "");
+    start("d");
+    ck_assert_str_eq(net_ask(&net, A, (struct cluster_event){.type = CLUSTER_EVENT_GROUP_FAILOVER, .failover = &to_c}), "OK");
+    net_run(&net, SETTLE_MS);
+    ck_assert(net.hosts[C].view.leading);
+    ck_assert_uint_eq(net.hosts[C].view.record.witness_count, 4);
+    if (_i == 0)
+        net_set_list(&net, "ab", "a:1 b:1 c:1", "");
+    else
+        net_set_list(&net, "c", "c:1 b:1 a:1", "");
+    net_run(&net, SETTLE_MS);
+    ck_assert_uint_eq(net.hosts[C].view.record.witness_count, 3);
+}
+END_TEST
+
 START_TEST(list__that_makes_a_data_node_a_witness_takes_effect_when_it_is_emptied)
 {
     start("abc");
@@ -406,6 +426,7 @@ int main(void)
     tcase_add_test(tests, reset__is_needed_after_two_wipes_and_only_the_survivor_accepts_it);
     tcase_add_test(tests, list__with_new_names_for_the_same_nodes_changes_no_record_and_survives_a_restart);
     tcase_add_test(tests, list__with_wrong_addresses_removes_nobody);
+    tcase_add_loop_test(tests, list__that_is_older_than_the_masters_term_removes_no_node_that_the_others_list, 0, 2);
     tcase_add_test(tests, list__without_the_master_makes_it_hand_over_and_leave);
     tcase_add_test(tests, list__that_makes_a_data_node_a_witness_takes_effect_when_it_is_emptied);
     tcase_add_loop_test(tests, copy__of_a_running_nodes_directory_joins_as_a_new_node, 0, 2);
