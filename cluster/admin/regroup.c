@@ -1,8 +1,8 @@
 /*
  * regroup.c - two lists in turn: the first adds the new nodes and drops the dead ones that leave, and the second drops the others.
  *
- * The master gets each list last, so until then nothing has changed for the group. A change begins from the list that most running nodes
- * of the active region have, or else from the master's: a node that has missed a change may have become the master.
+ * The master gets each list last, so until then nothing has changed for the group. Any node may have missed a change, even the master. So
+ * a change keeps every node that the master or most running nodes of the active region list, and ignores the lists of nodes that it adds.
  */
 #include "cluster/admin/regroup.h"
 
@@ -113,15 +113,23 @@ static enum err inspect_new_node(const struct change *c, struct entry *entry)
     return e;
 }
 
-static enum err add_entry(struct change *c, size_t index, const struct answer *settings)
+static bool is_added(const struct change *c, size_t index)
+{
+    for (size_t i = 0; i < c->wanted->joining_count; i++)
+        if (c->census->candidates[i] == index)
+            return true;
+    return false;
+}
+
+static enum err add_entry(struct change *c, size_t index, const struct answer *usual, const struct answer *of_master)
 {
     const struct census_node *n = &c->census->nodes[index];
-    struct entry entry = {.listed = n->endpoint, .node = n, .is_witness = lists(setting_of(settings, "group-witnesses"), n)};
+    const struct answer *settings = lists(setting_of(of_master, "group-nodes"), n) ? of_master : usual;
+    struct entry entry = {
+        .listed = n->endpoint, .node = n, .is_witness = lists(setting_of(settings, "group-witnesses"), n), .joins = is_added(c, index)};
 
     if (n->is_member)
         entry.listed.port = n->row.listed_port;
-    for (size_t i = 0; i < c->wanted->joining_count; i++)
-        entry.joins |= c->census->candidates[i] == index;
     for (size_t i = 0; i < c->wanted->leaving_count; i++)
         entry.leaves |= !entry.joins && census_node_is_at(n, &c->wanted->leaving[i]);
     entry.is_listed = entry.joins || lists(setting_of(settings, "group-nodes"), n);
@@ -147,45 +155,51 @@ static enum err require_all_known(const struct change *c, const struct census_no
         for (size_t i = 0; i < c->count; i++)
             known |= lists(address, c->entries[i].node);
         if (!known)
-            return err_set(ERR_INVALID, "%s has another group-nodes than %s %s instead", NET_ENDPOINT_TEXT(&c->wanted->seed),
-                           source == c->master ? "the master: name the master" : "most nodes: name", ADDRESS_OF(source));
+            return err_set(ERR_INVALID, "%s has another group-nodes than %s %s instead, or first add the node that has an old list",
+                           NET_ENDPOINT_TEXT(&c->wanted->seed), source == c->master ? "the master: name the master" : "most nodes: name",
+                           ADDRESS_OF(source));
     }
     return OK;
 }
 
-static bool has_a_say(const struct census_node *n)
+static bool has_a_say(const struct change *c, size_t index)
 {
-    return n->is_member && n->answered && !n->row.is_standby;
+    const struct census_node *n = &c->census->nodes[index];
+
+    return n->is_member && n->answered && !n->row.is_standby && !is_added(c, index);
 }
 
 /* settings: by node. */
-static bool has_usual_list(const struct census *census, const struct answer *settings, size_t node)
+static bool has_usual_list(const struct change *c, const struct answer *settings, size_t node)
 {
     size_t asked = 0, same = 0;
 
-    for (size_t i = 0; i < census->count; i++) {
-        if (!has_a_say(&census->nodes[i]))
+    for (size_t i = 0; i < c->census->count; i++) {
+        if (!has_a_say(c, i))
             continue;
         asked++;
         same += slice_equal(setting_of(&settings[i], "group-nodes"), setting_of(&settings[node], "group-nodes"));
     }
-    return has_a_say(&census->nodes[node]) && 2 * same > asked;
+    return has_a_say(c, node) && 2 * same > asked;
 }
 
 static enum err add_entries(struct change *c, struct answer *settings)
 {
     const struct census *census = c->census;
-    size_t source = (size_t)(c->master - census->nodes);
+    size_t master = (size_t)(c->master - census->nodes), usual = master;
 
     for (size_t i = 0; i < census->count; i++)
-        if (has_a_say(&census->nodes[i]))
+        if (has_a_say(c, i) || i == master)
             TRY(ADMIN_ASK(c->admin, &census->nodes[i].endpoint, &settings[i], "CONFIG", "GET", "group-*"));
-    for (size_t i = 0; i < census->count && !has_usual_list(census, settings, source); i++)
-        if (has_usual_list(census, settings, i))
-            source = i;
     for (size_t i = 0; i < census->count; i++)
-        TRY(add_entry(c, i, &settings[source]));
-    return require_all_known(c, &census->nodes[source], setting_of(&settings[source], "group-nodes"));
+        if (has_usual_list(c, settings, i))
+            usual = i;
+    if (is_added(c, master))
+        master = usual;
+    for (size_t i = 0; i < census->count; i++)
+        TRY(add_entry(c, i, &settings[usual], &settings[master]));
+    TRY(require_all_known(c, &census->nodes[master], setting_of(&settings[master], "group-nodes")));
+    return require_all_known(c, &census->nodes[usual], setting_of(&settings[usual], "group-nodes"));
 }
 
 static enum err read_entries(struct change *c)

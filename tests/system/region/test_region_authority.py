@@ -97,6 +97,22 @@ def master_with_old_list() -> None:
         wait_until(lambda: all(node.state().get("region_role") == "standby" for node in r.east), 60, "the east becomes the standby")
 
 
+@test("add does not remove the standby if only the master still lists it", seconds=240)
+def replicas_with_old_list() -> None:
+    with RegionGroup() as r:
+        r.settle()
+        master = r.masters()[0]
+        first, second = (node for node in r.east if node is not master)
+        whole = must(master, "CONFIG", "GET", "group-nodes")[1]
+        r.kill(r.west)
+        for node in (first, second):
+            must(node, "CONFIG", "SET", "group-nodes", " ".join(node.listed_address for node in r.east))
+        true("name the master" in tool("add", first.address, second.address, status=1), "a replica does not know the standby")
+        tool("add", master.address, second.address)
+        for node in r.east:
+            equal(sorted(must(node, "CONFIG", "GET", "group-nodes")[1].split()), sorted(whole.split()))
+
+
 @test("check finds a group's old region that has returned with its files from before the standby", seconds=240)
 def files_without_regions() -> None:
     with RegionGroup() as r:
