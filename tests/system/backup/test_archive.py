@@ -104,11 +104,11 @@ def _() -> None:
     need_tool()
     repository = Repository()
     with Server(**archiving(repository)) as master, Server(**archiving(repository), replicaof=["127.0.0.1", str(master.port)]) as replica:
+        wait_until(lambda: replica.info("replication").get("master_link_status") == "up", 60, "the replica follows")
         repository.backup(master)
         with master.connect() as c:
             for i in range(100):
                 c.must("SET", f"old:{i}", i)
-            wait_until(lambda: replica.info("replication").get("master_link_status") == "up", 60, "the replica follows")
             c.must("SET", "last", "of the old master")
             wait_until(lambda: digest(replica) == digest(master), 30, "the replica has all")
         master.kill()

@@ -51,6 +51,7 @@ def restored_without_backup() -> None:
     repository = Repository()
     with Server(**archiving(repository)) as lost:
         repository.backup(lost)
+        archived(lost)
         old_id = f"--owner={owners(repository)[0]['id']}"
     with repository.restore("latest", port=lost.port, **archiving(repository)) as restored:
         must(restored, "SET", "after", 1)
