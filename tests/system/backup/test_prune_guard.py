@@ -1,5 +1,6 @@
 """prune --all does not delete more than the operator meant."""
 from harness.copies import copy_data, keys_by_owner
+from harness.pushing import folder_and_bucket
 from harness.restoring import owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
@@ -7,7 +8,8 @@ from harness.server import Server, free_port, must, temporary_folder
 from harness.snapshots import Encrypted, Repository, archived, archiving
 
 
-def expect_one_deletion(repository: Repository) -> None:
+def split(repository: Repository) -> str:
+    """A server moves, and its old folder is backed up once more. Returns the option that names the old one."""
     with Server() as server:
         repository.backup(server)
         original = f"--owner={owners(repository)[0]['id']}"
@@ -17,20 +19,38 @@ def expect_one_deletion(repository: Repository) -> None:
             repository.backup(moved)
         must(server.start(), "SET", "left", 1)
         repository.backup(server)
-    repository.run("prune", "--all", original)
+    return original
+
+
+def expect_no_second_deletion(repository: Repository, original: str) -> None:
     true("deleted already" in repository.run("prune", "--all", original, status=1), "the id means the other owner now")
     repository.run("verify")
     equal(restored_keys(repository), [b"moved"])
-    repository.run("prune", "--all", "--force", original)
-    equal(owners(repository), [])
+    (last,) = repository.names()
+    true(f"delete {last}" in repository.run("prune", "--all", "--force", original), "the operator may mean it")
 
 
 @test("a repeated prune --all does not delete the remaining owner, which has taken over the id")
 def repeated_deletion() -> None:
-    expect_one_deletion(Repository())
-    expect_one_deletion(Encrypted())
     with Mock() as mock:
-        expect_one_deletion(mock.repository())
+        for repository in (Repository(), Encrypted(), mock.repository()):
+            original = split(repository)
+            repository.run("prune", "--all", original)
+            expect_no_second_deletion(repository, original)
+
+
+@test("prune --all does not delete the remaining owner from a pushed or pulled copy either")
+def repeated_in_copies() -> None:
+    with Mock() as mock:
+        folder, bucket = folder_and_bucket(mock)
+        pulled = folder_and_bucket(mock)[0]
+        original = split(folder)
+        folder.run("push", bucket.path)
+        folder.run("prune", "--all", original)
+        folder.run("push", "--delete", bucket.path)
+        pulled.run("pull", bucket.path, first=True)
+        for repository in (pulled, bucket):
+            expect_no_second_deletion(repository, original)
 
 
 @test("prune --all deletes each new server at one address")

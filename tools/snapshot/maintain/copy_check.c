@@ -288,7 +288,7 @@ enum err copy_check_losses(const struct copy_sides *sides, bool assume_pruned)
     for (size_t i = 0; i < sides->to->count && e == OK; i++) {
         const struct object *o = &sides->to->all[i];
 
-        if (o->kind == KIND_FILE || listing_find(sides->from, o) != NULL)
+        if (o->kind == KIND_DELETION || o->kind == KIND_FILE || listing_find(sides->from, o) != NULL)
             continue;
         if (o->kind != KIND_MANIFEST && is_lost_part_of_run(sides, o))
             e = lost(o);

@@ -42,6 +42,8 @@ static enum kind kind_of(const char *name)
         return kind_of_log(name + 4);
     if (strncmp(name, "snapshots/", 10) == 0 && manifest_name_valid(name + 10) && strstr(name, ".tmp") == NULL)
         return KIND_MANIFEST;
+    if (strncmp(name, "deleted/", 8) == 0 && strlen(name + 8) == 16 && strspn(name + 8, "0123456789abcdef") == 16)
+        return KIND_DELETION;
     return KIND_NONE;
 }
 

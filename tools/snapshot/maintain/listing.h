@@ -11,6 +11,7 @@ enum { OBJECT_NAME_BYTES = 160 };
 
 /* In the order in which they are sent. */
 enum kind {
+    KIND_DELETION, /* deleted/<16 hex> (prune_guard.h), which only grows and is never deleted */
     KIND_FILE,     /* files/<2>/<id>.<sum> */
     KIND_SEGMENT,  /* log/<run>/<segment> */
     KIND_HISTORY,  /* log/<run>/history, and log/<run>/notes and log/<run>/stopped, which change */

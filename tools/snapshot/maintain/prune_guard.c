@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { FILE_NAME_BYTES = 32, FILE_BYTES_MAX = 64 << 20 };
+enum { FILE_NAME_BYTES = 17, FILE_BYTES_MAX = 64 << 20 };
 
 /* ---- Two owners that have become one ---- */
 
@@ -38,40 +38,60 @@ static size_t merged_history(const struct catalog *c, size_t owner, const char *
 
 /* ---- A name that has passed to another owner ---- */
 
-static const char *file_of(const char *name, char out[FILE_NAME_BYTES])
+struct record {
+    char dir[VFS_PATH_MAX], file[FILE_NAME_BYTES];
+    struct buf ids;
+};
+
+/* The caller frees out->ids in any case. */
+static enum err record_read(const struct catalog *c, const char *name, struct record *out)
 {
-    snprintf(out, FILE_NAME_BYTES, "deleted-%016" PRIx64, hash_sum(slice_str(name)));
-    return out;
+    enum err e;
+
+    *out = (struct record){.ids = {0}};
+    vfs_path(out->dir, c->stored.path, "deleted");
+    snprintf(out->file, sizeof out->file, "%016" PRIx64, hash_sum(slice_str(name)));
+    e = atomic_file_read(c->stored.bare, out->dir, out->file, FILE_BYTES_MAX, &out->ids);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+static bool record_has(const struct record *r, const struct catalog_history *h)
+{
+    return r->ids.size > 0 && memmem(r->ids.data, r->ids.size, h->replid, HISTORY_ID_BYTES) != NULL;
 }
 
 static enum err has_stayed_before(const struct catalog *c, size_t owner, const char *name, bool *out)
 {
-    char file[FILE_NAME_BYTES];
-    struct buf ids = {0};
-    const enum err e = atomic_file_read(c->stored.bare, c->stored.path, file_of(name, file), FILE_BYTES_MAX, &ids);
+    struct record r;
+    const enum err e = record_read(c, name, &r);
 
     *out = false;
-    for (size_t i = 0; i < c->history_count && ids.size > 0 && !*out; i++)
-        *out = c->histories[i].owner == owner && memmem(ids.data, ids.size, c->histories[i].replid, HISTORY_ID_BYTES) != NULL;
-    buf_free(&ids);
-    return e == ERR_NOT_FOUND ? OK : e;
+    for (size_t i = 0; i < c->history_count && !*out; i++)
+        *out = c->histories[i].owner == owner && record_has(&r, &c->histories[i]);
+    buf_free(&r.ids);
+    return e;
+}
+
+static enum err record_extend(const struct catalog *c, size_t owner, const char *name)
+{
+    struct vfs *vfs = c->stored.bare;
+    struct record r;
+    enum err e = record_read(c, name, &r);
+    const size_t before = r.ids.size;
+
+    for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count && e == OK; h++)
+        if (h->owner != owner && h->owner != CATALOG_NONE && !record_has(&r, h))
+            buf_append_format(&r.ids, "%s\n", h->replid);
+    if (e == OK && r.ids.size > before && (e = vfs->make_dir(vfs->context, r.dir)) == OK)
+        e = atomic_file_write(vfs, r.dir, r.file, buf_slice(&r.ids));
+    buf_free(&r.ids);
+    return e;
 }
 
 enum err prune_guard_record(const struct catalog *c, size_t owner, const char *name)
 {
-    char file[FILE_NAME_BYTES];
-    struct buf ids = {0};
-    enum err e = OK;
-
-    for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++)
-        if (h->owner != owner && h->owner != CATALOG_NONE)
-            buf_append_format(&ids, "%s\n", h->replid);
-    if (ids.size > 0)
-        e = atomic_file_write(c->stored.bare, c->stored.path, file_of(name, file), buf_slice(&ids));
-    if (ids.size > 0 && e == OK && strcmp(name, c->owners[owner].id) != 0)
-        e = atomic_file_write(c->stored.bare, c->stored.path, file_of(c->owners[owner].id, file), buf_slice(&ids));
-    buf_free(&ids);
-    return e;
+    TRY(record_extend(c, owner, name));
+    return record_extend(c, owner, c->owners[owner].id);
 }
 
 /* ---- The only backup of a successor ---- */

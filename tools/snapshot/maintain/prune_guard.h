@@ -2,8 +2,8 @@
  * prune_guard.h - keeps prune --all from deleting more than the operator meant. A name changes its meaning when two owners become one, and
  * when one of two related owners is deleted. And an owner's backup may be all that its successor can be restored from.
  *
- * The file `deleted-<XXH3 of the name>` in the repository lists the replication IDs of the owners that stayed when that name was deleted.
- * It holds only IDs, so it is not encrypted. Earlier versions, push and pull ignore it.
+ * The file `deleted/<XXH3 of the name>` in the repository lists the replication IDs of the owners that stayed when that name was deleted,
+ * one on each line. It holds only IDs, so it is not encrypted. Earlier versions ignore it.
  */
 #ifndef CAIRN_TOOLS_SNAPSHOT_MAINTAIN_PRUNE_GUARD_H
 #define CAIRN_TOOLS_SNAPSHOT_MAINTAIN_PRUNE_GUARD_H

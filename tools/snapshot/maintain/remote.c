@@ -62,6 +62,8 @@ static bool needs_copy(const struct copy_sides *sides, const struct object *o)
 
     if (there == NULL)
         return true;
+    if (o->kind == KIND_DELETION)
+        return o->bytes > there->bytes;
     if (o->kind != KIND_RUN && o->kind != KIND_HISTORY && there->bytes == o->bytes)
         return false;
     return !may_change(sides->from, o) || !copy_run_is_older(sides, o) || (delete_others && copy_run_has_less(sides, o));
@@ -77,7 +79,7 @@ static bool is_truncated(const struct listing *to, const struct object *o)
 
 static enum err list_here(struct remote *r)
 {
-    static const char *const folders[] = {"snapshots", ARCHIVE_FOLDER, "files"};
+    static const char *const folders[] = {"snapshots", ARCHIVE_FOLDER, "files", "deleted"};
 
     for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
         TRY(folder_list_files(repository_path(r->repository), folders[i], FOLDER_REFUSE_BROKEN_LINKS, &r->here, listing_add));
@@ -140,7 +142,7 @@ static enum err check_text(struct remote *r, struct object *o, const char *path)
     struct buf content = {0};
     enum err e = OK;
 
-    if (o->kind == KIND_FILE || o->kind == KIND_SEGMENT)
+    if (o->kind == KIND_DELETION || o->kind == KIND_FILE || o->kind == KIND_SEGMENT)
         return OK;
     if (o->kind != KIND_RUN)
         e = atomic_file_read(vfs_posix(), folder, path + strlen(folder) + 1, MANIFEST_BYTES_MAX, &content);
