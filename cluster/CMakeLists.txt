@@ -39,6 +39,7 @@ room(cluster
         group/hello.c
         group/membership.c
         group/switchover.c
+        group/unlisted_standby.c
         group/waiting.c
         identity/admission.c
         identity/identity_conf.c

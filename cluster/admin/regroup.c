@@ -155,8 +155,8 @@ static enum err require_all_known(const struct change *c, const struct census_no
         for (size_t i = 0; i < c->count; i++)
             known |= lists(address, c->entries[i].node);
         if (!known)
-            return err_set(ERR_INVALID, "%s has another group-nodes than %s %s instead, or first add the node that has an old list",
-                           NET_ENDPOINT_TEXT(&c->wanted->seed), source == c->master ? "the master: name the master" : "most nodes: name",
+            return err_set(ERR_INVALID, "the group-nodes of %s lacks a node that %s. Run the command with %s as its first address",
+                           NET_ENDPOINT_TEXT(&c->wanted->seed), source == c->master ? "the master lists" : "most nodes list",
                            ADDRESS_OF(source));
     }
     return OK;
@@ -273,15 +273,21 @@ static enum err require_safe(const struct change *c)
 
 /* ---- Applying a list ---- */
 
+static bool lists_standby(const struct change *c)
+{
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
+        if (e->is_listed && e->node->row.is_standby)
+            return true;
+    return false;
+}
+
 /* With a standby, each word of group-nodes begins with its region. */
 static void print_list(const struct change *c, bool only_witnesses, char out[LIST_SIZE])
 {
-    bool with_regions = false;
+    const bool with_regions = lists_standby(c) && !only_witnesses;
     size_t size = 0;
 
     out[0] = '\0';
-    for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
-        with_regions |= e->is_listed && e->node->row.is_standby && !only_witnesses;
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
         if (e->is_listed && (e->is_witness || !only_witnesses) && size < LIST_SIZE)
             size += (size_t)snprintf(out + size, LIST_SIZE - size, "%s%s%s%s", size > 0 ? " " : "", with_regions ? e->node->row.region : "",
@@ -298,6 +304,10 @@ static enum err send_list(const struct change *c, const struct census_node *n)
     }
     print_list(c, false, nodes);
     print_list(c, true, witnesses);
+    if (lists_standby(c)) /* a node that has started with an old file has its region, but not the directive that such a list needs */
+        return provision_set(
+            c->admin, &n->endpoint,
+            NET_WORDS("group-nodes", nodes, "group-witnesses", witnesses, "group-bootstrap", "no", "region", n->row.region));
     return provision_set(c->admin, &n->endpoint, NET_WORDS("group-nodes", nodes, "group-witnesses", witnesses, "group-bootstrap", "no"));
 }
 

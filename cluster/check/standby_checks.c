@@ -55,6 +55,8 @@ void check_standby_nodes(struct inspection *in)
     static const struct advice cut = {FINDING_WARNING, "Repair the network between the bus ports of the regions."};
     static const struct advice unnamed = {FINDING_WARNING, "Set the directive region on the node to the name of one of the two regions."};
     static const struct advice stranded = {FINDING_WARNING, "Back the node up. Then `CLUSTER REPLICATE` makes it a copy of another shard."};
+    static const struct advice unlisted = {
+        FINDING_WARNING, "Correct the node's file, and name the node in `cairn-cluster add`. Or run `cairn-cluster remove --region`."};
     const struct census *c = in->census;
 
     for (const struct inspected *n = in->nodes; n < in->end; n++) {
@@ -62,6 +64,8 @@ void check_standby_nodes(struct inspection *in)
 
         if (n->seen->answered && !census_node_is_in(n->seen, c->active_region) && !census_node_is_in(n->seen, c->standby_region))
             inspection_report(in, n, unnamed, "The node is neither in the region %s nor in %s.", c->active_region, c->standby_region);
+        if (info_text_is(n->info, "group_standby_unlisted", "1"))
+            inspection_report(in, n, unlisted, "The node has started with a group-nodes that lacks the standby.");
         if (!row->is_standby)
             continue;
         if (!n->seen->answered)

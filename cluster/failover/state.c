@@ -162,7 +162,7 @@ bool state_update(struct cluster *c)
     bool cut_off = record != NULL ? is_cut_off(c, record) : minority;
     bool ok = !cut_off && !c->yielded && !cluster_data_lost(c) && !resign_is_fenced(c) && (!c->config.require_full_coverage || covered(c));
 
-    if (identity_is_copy(c) || c->region->deferred.size > 0)
+    if (identity_is_copy(c) || region_is_undecided(c))
         return set_state(c, false);
     if (node_is_standby(c->myself)) /* it only serves reads that may be stale, also while the active region is unreachable */
         return set_state(c, c->assigned_count > 0);

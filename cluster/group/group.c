@@ -52,6 +52,7 @@ void group_report(const struct cluster *c, struct group_report *out)
         .master = of_master != NULL ? (int)(of_master - g->contacts) : GROUP_NOBODY,
         .quorum = (record != NULL ? record->witness_count : group_config_size(&c->config.group, c->myself->region).nodes) / 2 + 1,
         .standby = node_is_standby(c->myself),
+        .standby_is_unlisted = g->standby_has_answered,
         .has_majority = record != NULL && quorum_is_present(c, record),
         .failing_over = switchover_is_running(c),
         .waiting_for = g->waiting_for,

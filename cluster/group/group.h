@@ -53,10 +53,11 @@ struct group_report {
     int myself;    /* an index of `nodes`, or GROUP_NOBODY */
     int master;    /* likewise; it may have failed, so see its `serves` */
     unsigned quorum;
-    bool standby;            /* this node is outside the active region */
-    bool has_majority;       /* so many witnesses are reachable, this node included */
-    bool failing_over;       /* a planned failover is under way on this master */
-    const char *waiting_for; /* a sentence about the most urgent thing that is missing or wrong, as of the last tick; "" if all is well */
+    bool standby;             /* this node is outside the active region */
+    bool standby_is_unlisted; /* the standby has answered and is a member, but this node's list lacks it */
+    bool has_majority;        /* so many witnesses are reachable, this node included */
+    bool failing_over;        /* a planned failover is under way on this master */
+    const char *waiting_for;  /* a sentence about the most urgent thing that is missing or wrong, as of the last tick; "" if all is well */
     unsigned node_count;
     struct group_report_node nodes[GROUP_PEERS_MAX]; /* the listed nodes come first, in their order */
 };

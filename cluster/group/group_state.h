@@ -53,6 +53,9 @@ struct group_core {
     uint64_t list_term; /* in which the list last changed while this process ran; 0: it has not */
     bool review_due;    /* a contact, the list or the record may have changed in this step */
 
+    bool standby_has_answered; /* since the start, although it is unlisted. See unlisted_standby.c */
+    msec_t standby_removed_at; /* unless it answers before */
+
     struct hello hello;     /* this node's */
     struct buf hello_bytes; /* and its encoding */
     link_t answer_on;       /* this link gets a PONG at the end of this step */

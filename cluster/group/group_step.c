@@ -17,6 +17,7 @@
 #include "cluster/group/founding.h"
 #include "cluster/group/membership.h"
 #include "cluster/group/switchover.h"
+#include "cluster/group/unlisted_standby.h"
 #include "cluster/group/waiting.h"
 #include "cluster/region/adoption.h"
 #include "cluster/sync/roster.h"
@@ -105,7 +106,9 @@ bool group_takes_event(struct cluster *c, const struct cluster_event *event)
 /* Hellos cross generations (rule 19). */
 static void learn_record(struct cluster *c, const char *sender, const struct hello *h)
 {
-    if (group_includes(c, h) && adoption_trusts_record(c, sender, &h->record) && !diagnosis_skips_record(c, &h->record))
+    if (!group_includes(c, h) || !adoption_trusts_record(c, sender, &h->record))
+        return;
+    if (!unlisted_standby_defers(c, sender, &h->record) && !diagnosis_skips_record(c, &h->record))
         witness_learn(c, c->sync->own, 0, &h->record);
 }
 

@@ -12,6 +12,7 @@
 #include "cluster/bus/link.h"
 #include "cluster/failover/role.h"
 #include "cluster/group/contact.h"
+#include "cluster/group/unlisted_standby.h"
 #include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/slots.h"
@@ -159,6 +160,8 @@ static void forget_former_nodes(struct cluster *c, const struct sync_record *rec
 
         if (!membership_has_ended(c, n) || sync_record_find(record, n->id) != NULL)
             continue;
+        if (node_is_standby(n) && c->region->standby_is_unlisted)
+            continue;
         action_log(c, LOG_NOTICE, "Forgot node %s, which is no longer in the group", n->id);
         if (is_removed(c, n) && node_is_standby(n) && !node_is_standby(c->myself))
             action_log(c, LOG_WARNING, "group-nodes no longer lists the standby node %s. A promotion of its region will not stop this one",
@@ -184,6 +187,7 @@ void membership_review(struct cluster *c)
         return;
     follow_record(c, record);
     note_unlisted_witnesses(c, record);
+    unlisted_standby_review(c);
     forget_former_nodes(c, record);
 }
 

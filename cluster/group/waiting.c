@@ -238,8 +238,18 @@ static void explain_group(const struct cluster *c, struct buf *out)
         buf_append_str(out, "This node is not in group-nodes, and has been removed from the group. It can be stopped.");
         return;
     }
+    if (c->region->awaits_list) {
+        buf_append_str(out,
+                       "The standby has been promoted, but its nodes are missing from this node's group-nodes. To follow them, list "
+                       "them. To go on without them, stop them and restart this node.");
+        return;
+    }
     group_report(c, &r);
     explain_outage(c, &r, out);
+    if (r.standby_is_unlisted)
+        buf_append_str(&mistake,
+                       "The standby is running, but its nodes are missing from this node's group-nodes. List them, or remove the standby "
+                       "with cairn-cluster remove --region.");
     for (unsigned i = 0; i < c->config.group.node_count && mistake.size == 0; i++)
         explain_mistake(c, &c->group->contacts[i], &mistake);
     if (out->size > 0 && mistake.size > 0) /* the mistake may be the reason for the outage */

@@ -43,6 +43,7 @@ struct group_server {
 struct group_config {
     char name[GROUP_NAME_SIZE]; /* "": this node is in a cluster, not in a group */
     bool bootstrap;
+    bool was_set_live; /* CONFIG SET has given this process a list, even if it is the one that it started with */
     unsigned node_count;
     struct group_address nodes[GROUP_LIST_MAX];
     struct group_server server;

@@ -302,6 +302,19 @@ static bool awaits_own_region(const struct cluster *c)
     return silent > 0 && c->now - c->identity->began < (heard > silent ? MINORITY_WAIT_MS : MAJORITY_WAIT_MS);
 }
 
+/* A node of this region that has adopted the activation has a list with the standby, or has got the activation from such a node. */
+bool adoption_needs_list(const struct cluster *c, const char *sender)
+{
+    const struct node *n = node_find(c, sender);
+
+    return c->region->standby_is_unlisted && (n == NULL || node_is_standby(n));
+}
+
+static bool must_defer(const struct cluster *c, const struct codec_header *h)
+{
+    return h->generation > 1 && (awaits_own_region(c) || adoption_needs_list(c, h->sender));
+}
+
 /* If none of the authors was ever known here, the sender must vouch for them. */
 static bool has_authority(struct cluster *c, const char *sender, struct authors a, bool sender_vouches)
 {
@@ -362,7 +375,7 @@ void adoption_run(struct cluster *c)
 {
     struct region_state *r = c->region;
 
-    if (r->deferred.size == 0 || awaits_own_region(c))
+    if (r->deferred.size == 0 || must_defer(c, &r->deferred_header))
         return;
     adoption_on_message(c, &r->deferred_header, buf_slice(&r->deferred));
     buf_free(&r->deferred);
@@ -376,7 +389,7 @@ void adoption_on_message(struct cluster *c, const struct codec_header *h, struct
 
     if (h->generation <= c->generation)
         return;
-    if (h->generation > 1 && awaits_own_region(c))
+    if (must_defer(c, h))
         defer(c, h, bytes);
     else if (!read_message(bytes, &age_ms, &a) || a.generation != h->generation)
         action_log(c, LOG_WARNING, "Ignored a malformed activation from node %.40s", h->sender);

@@ -21,6 +21,9 @@ void adoption_on_message(struct cluster *c, const struct codec_header *h, struct
 /* In a group: whether the record in this sender's hello may replace this node's. */
 bool adoption_trusts_record(struct cluster *c, const char *sender, const struct sync_record *record);
 
+/* In a group: whether a promotion that this sender announces must wait, because this node's list lacks the standby. */
+bool adoption_needs_list(const struct cluster *c, const char *sender);
+
 /* Whether the unknown sender of this PING has evidently replaced the active nodes that this standby node knows. */
 bool adoption_welcomes(const struct cluster *c, const struct codec_header *h, const struct codec_extensions *extensions);
 

@@ -44,8 +44,10 @@ struct region_state {
 
     struct removals removals;
     msec_t warned_at;    /* of the last activation that was refused */
-    struct buf deferred; /* the message of an activation that came just after the start; the node serves nothing meanwhile */
+    struct buf deferred; /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
+    bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
+    bool awaits_list;         /* and that standby has been promoted */
 
     struct promotion_state *promotion; /* owned */
 };
@@ -54,6 +56,12 @@ struct region_state {
 static inline const char *region_active(const struct cluster *c)
 {
     return c->region->activation.region;
+}
+
+/* Whether this node has heard of a promotion that it has neither adopted nor rejected. It serves nothing meanwhile. */
+static inline bool region_is_undecided(const struct cluster *c)
+{
+    return c->region->deferred.size > 0 || c->region->awaits_list;
 }
 
 static inline bool region_has_bug(const struct cluster *c, unsigned bug)

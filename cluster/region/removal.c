@@ -115,7 +115,9 @@ static bool was_added_again(const struct cluster *c, const struct node *n)
 {
     const struct removal *entry = find(c, n->id);
 
-    return cluster_is_group(c) || (entry != NULL && n->joined > entry->learned_at && n->was_met);
+    if (cluster_is_group(c))
+        return !node_is_standby(n) || !c->region->standby_is_unlisted;
+    return entry != NULL && n->joined > entry->learned_at && n->was_met;
 }
 
 void removal_on_heard(struct cluster *c, const struct node *n)

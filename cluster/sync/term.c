@@ -125,7 +125,7 @@ static bool wants_term(const struct cluster *c)
         return false;
     if (c->sync->term.reset)
         return true;
-    if (!sync_is_electable(c, c->myself) || !identity_may_act(c) || c->region->deferred.size > 0)
+    if (!sync_is_electable(c, c->myself) || !identity_may_act(c) || region_is_undecided(c))
         return false;
     return node_is_master(c->myself) ? !term_is_yielding(c) && !resign_is_fenced(c) : election_is_won(c);
 }

@@ -254,6 +254,11 @@ bool config_is_set(const struct config *c, const char *name)
     return atomic_load(&c->values[config_index(name)].set);
 }
 
+bool config_was_set_live(const struct config *c, const char *name)
+{
+    return atomic_load(&c->values[config_index(name)].set_live);
+}
+
 void config_text(struct config *c, size_t option, struct buf *out)
 {
     pthread_mutex_lock(&c->lock);
@@ -349,7 +354,7 @@ static enum err tell(struct config *c, const struct config_change *changes, size
 struct draft {
     struct buf text, before;
     int64_t number, number_before;
-    bool was_set;
+    bool was_set, was_set_live;
 };
 
 /* client-output-buffer-limit keeps the classes that are not named. */
@@ -374,6 +379,7 @@ static enum err prepare(struct config *c, const struct config_change *changes, s
     config_text(c, changes[i].option, &d->before);
     d->number_before = atomic_load(&v->number);
     d->was_set = atomic_load(&v->set);
+    d->was_set_live = atomic_load(&v->set_live);
     return value_parse(o, keeps_old(o) ? buf_slice(&d->before) : (struct slice){0}, changes[i].value, &d->text,
                        &d->number);
 }
@@ -384,6 +390,7 @@ static void store_all(struct config *c, const struct config_change *changes, siz
     for (size_t i = 0; i < count; i++) {
         value_store(c, changes[i].option, buf_slice(&drafts[i].text), drafts[i].number);
         atomic_store(&c->values[changes[i].option].set, true);
+        atomic_store(&c->values[changes[i].option].set_live, true);
         c->values[changes[i].option].differs = !slice_equal(buf_slice(&drafts[i].text), buf_slice(&drafts[i].before));
     }
     pthread_mutex_unlock(&c->lock);
@@ -395,6 +402,7 @@ static void restore_all(struct config *c, const struct config_change *changes, s
     for (size_t i = count; i-- > 0;) {
         value_store(c, changes[i].option, buf_slice(&drafts[i].before), drafts[i].number_before);
         atomic_store(&c->values[changes[i].option].set, drafts[i].was_set);
+        atomic_store(&c->values[changes[i].option].set_live, drafts[i].was_set_live);
     }
     pthread_mutex_unlock(&c->lock);
 }

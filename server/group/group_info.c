@@ -59,6 +59,7 @@ void group_info_write(void *node, struct buf *out)
                       (unsigned long long)view.failovers, view.ports_open);
     buf_append_format(out, "group_nodes:%u\r\ngroup_nodes_reachable:%u\r\ngroup_quorum:%u\r\ngroup_differing_settings:%d\r\n", active,
                       reachable, view.quorum, __builtin_popcount(differing));
+    buf_append_format(out, "group_standby_unlisted:%d\r\n", view.standby_is_unlisted);
     for (int i = 0; i < (int)view.node_count; i++)
         write_node(&view, i, out);
 }

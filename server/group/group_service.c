@@ -157,6 +157,7 @@ static void read_report(const struct group_report *report, struct group_view *vi
     view->quorum = report->quorum;
     view->is_witness = report->kind == GROUP_KIND_WITNESS;
     view->is_standby = report->standby;
+    view->standby_is_unlisted = report->standby_is_unlisted;
     view->has_majority = report->has_majority;
     view->failing_over = report->failing_over;
     view->node_count = report->node_count;

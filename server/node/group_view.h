@@ -63,6 +63,7 @@ struct group_view {
     bool failing_over; /* this master is handing over its role */
     bool has_majority; /* this node reaches that many, itself included */
     bool ports_open;   /* the proxy and Sentinel ports should listen: there is a majority, and a master served within two node timeouts */
+    bool standby_is_unlisted;               /* the standby is a member, but group-nodes lacks it */
     char waiting_for[GROUP_VIEW_TEXT_SIZE]; /* a sentence for the operator; "" if nothing is missing */
     unsigned node_count;                    /* 0 while the data is loading */
     struct group_view_node nodes[GROUP_VIEW_NODES_MAX];

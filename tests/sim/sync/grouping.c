@@ -161,7 +161,9 @@ void grouping_give_list(struct scene *scene, unsigned node)
     scene->grouping.lists[node] = scene->grouping.wanted;
     if (!server_is_up(s))
         return;
-    s->p.config.group = config.group = config_of(scene, node);
+    config.group = config_of(scene, node);
+    config.group.was_set_live = true;
+    s->p.config.group = config.group;
     if (world_is_running(scene->world, node))
         world_event(scene->world, node, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &config});
     else

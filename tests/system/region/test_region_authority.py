@@ -107,22 +107,45 @@ def replicas_with_old_list() -> None:
         r.kill(r.west)
         for node in (first, second):
             must(node, "CONFIG", "SET", "group-nodes", " ".join(node.listed_address for node in r.east))
-        true("name the master" in tool("add", first.address, second.address, status=1), "a replica does not know the standby")
+        true("the master lists" in tool("add", first.address, second.address, status=1), "a replica does not know the standby")
         tool("add", master.address, second.address)
         for node in r.east:
             equal(sorted(must(node, "CONFIG", "GET", "group-nodes")[1].split()), sorted(whole.split()))
 
 
-@test("check finds a group's old region that has returned with its files from before the standby", seconds=240)
+def start_with_files_from_before_standby(r: Regions, nodes: list[RegionNode]) -> None:
+    for node in nodes:
+        node.options.update(region=None, group_nodes=[node.listed_address for node in r.east])
+        Path(node.folder, "node.conf").unlink(missing_ok=True)
+    r.start(nodes)
+
+
+@test("a group's old region that returns with its files from before the standby serves nothing, and follows after add", seconds=240)
 def files_without_regions() -> None:
     with RegionGroup() as r:
         promote_west(r)
+        start_with_files_from_before_standby(r, r.east)
         for node in r.east:
-            node.options.update(region=None, group_nodes=[node.listed_address for node in r.east])
-            Path(node.folder, "node.conf").unlink(missing_ok=True)
-        r.start(r.east)
-        wait_for_log(r.east[0], "group-nodes no longer lists the standby node")
-        wait_until(lambda: "Both regions are active" in r.west[0].tool("check", r.west[0].address).stdout, 60, "check says so", 1)
+            wait_for_log(node, "The standby has been promoted, but its nodes are missing")
+            true("OK" not in str(ask(node, "SET", "key", "split")), f"{node.address} refuses writes")
+        true("lacks the standby" in r.west[0].tool("check", r.west[0].address).stdout, "check names the cause")
+        tool("add", r.west[0].address, *[node.address for node in r.east])
+        r.wait_caught_up()
+        r.switchover()
+        equal(ask(r.masters()[0], "GET", "key"), "west")
+
+
+@test("a running standby that a group's files no longer list stays a member until it is removed", seconds=240)
+def running_standby_unlisted() -> None:
+    with RegionGroup() as r:
+        r.settle()
+        r.kill(r.east)
+        start_with_files_from_before_standby(r, r.east)
+        wait_until(lambda: all(node.state()["group_standby_unlisted"] == "1" for node in r.east), 60, "the east hears the standby")
+        r.settle()
+        true("lacks the standby" in r.east[0].tool("check", r.east[0].address).stdout, "check names the cause")
+        tool("remove", r.east[0].address, "--region", "west")
+        wait_until(lambda: all(node.state()["group_waiting_for"] == "" for node in r.east), 60, "the group is complete")
 
 
 @test("a group's region with an old group-nodes does not take the standby nodes that it lacks for removed", seconds=240)

@@ -277,6 +277,95 @@ START_TEST(activation__does_not_let_a_master_lead_that_has_lost_its_data_since_i
 }
 END_TEST
 
+/* ---- A list at the start that lacks the standby ---- */
+
+static void restart_without_standby(const char *hosts)
+{
+    net_kill(&net, hosts);
+    set_region(hosts, "");
+    net_set_list(&net, hosts, "a:1 b:1 c:1", "c:1");
+    start(hosts);
+}
+
+static bool east_serves(void)
+{
+    return net.hosts[A].view.leading || net.hosts[B].view.leading;
+}
+
+/* The east has heard of the promotion, and has neither served nor followed since. */
+static void assert_east_awaits_list(void)
+{
+    ck_assert(!east_serves() && net.hosts[E].view.leading);
+    for (unsigned host = A; host < D; host++) {
+        assert_contains(net_report(&net, host).waiting_for, "The standby has been promoted");
+        ck_assert_uint_eq(net.hosts[host].core->generation, 1);
+    }
+}
+
+static bool is_between_regions(unsigned from, unsigned to)
+{
+    return from / 3 != to / 3;
+}
+
+START_TEST(old_list__stops_the_old_region_until_one_of_its_nodes_lists_the_standby)
+{
+    promote_west();
+    restart_without_standby("abc");
+    assert_east_awaits_list();
+    net_kill(&net, "def");
+    net_run(&net, SETTLE_MS);
+    ck_assert(!east_serves());
+    start("def");
+    net_set_list(&net, "a", EAST WEST, "c:1 f:1");
+    net_run(&net, SETTLE_MS);
+    for (unsigned host = A; host < D; host++)
+        ck_assert(net_report(&net, host).standby);
+}
+END_TEST
+
+START_TEST(old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region)
+{
+    start("abcdef");
+    restart_without_standby("abc");
+    ck_assert(east_serves() && net_report(&net, A).standby_is_unlisted);
+    assert_contains(net_report(&net, A).waiting_for, "The standby is running, but");
+    net.is_cut = is_between_regions;
+    net_run(&net, SETTLE_MS);
+    activate(F, E);
+    net_run(&net, SETTLE_MS);
+    ck_assert(east_serves());
+    net.is_cut = NULL;
+    net_run(&net, SETTLE_MS);
+    assert_east_awaits_list();
+}
+END_TEST
+
+START_TEST(old_list__set_again_while_the_node_runs_removes_the_promoted_standby)
+{
+    promote_west();
+    restart_without_standby("abc");
+    net_set_list(&net, "a", "a:1 b:1 c:1", "c:1");
+    net_run(&net, SETTLE_MS);
+    ck_assert(east_serves());
+    for (unsigned host = A; host < D; host++)
+        ck_assert_str_eq(net_report(&net, host).waiting_for, "");
+}
+END_TEST
+
+START_TEST(edited_list__removes_a_standby_that_does_not_answer_after_the_start)
+{
+    promote_west();
+    if (_i == 1)
+        restart_without_standby("abc");
+    net_kill(&net, "def");
+    restart_without_standby("abc");
+    net_run(&net, SETTLE_MS);
+    start("def");
+    ck_assert(east_serves() && net.hosts[E].view.leading);
+    ck_assert_str_eq(net_report(&net, A).waiting_for, "");
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("group_regions");
@@ -295,5 +384,9 @@ int main(void)
     tcase_add_test(tests, activation__reaches_wiped_nodes_of_both_regions);
     tcase_add_test(tests, activation__stops_an_old_region_that_is_no_longer_listed);
     tcase_add_test(tests, activation__does_not_let_a_master_lead_that_has_lost_its_data_since_it_was_chosen);
+    tcase_add_test(tests, old_list__stops_the_old_region_until_one_of_its_nodes_lists_the_standby);
+    tcase_add_test(tests, old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region);
+    tcase_add_test(tests, old_list__set_again_while_the_node_runs_removes_the_promoted_standby);
+    tcase_add_loop_test(tests, edited_list__removes_a_standby_that_does_not_answer_after_the_start, 0, 2);
     return suite_run("group_regions", tests);
 }
