@@ -308,23 +308,24 @@ struct write_search {
     msec_t found_ms;
 };
 
-/* Deletions of keys with an expiry time are expiries, unless a mark follows them (engine/set/slot/cause.h). */
+/* Deletions of keys with an expiry time are expiries, and other changes are not, unless a mark follows them (engine/set/slot/cause.h). */
 static bool has_write(const struct frame *f, bool without_expiries)
 {
     struct frame_walk walk = frame_walk_begin(f);
-    bool has_deletion = false;
+    bool has_deletion = false, is_write = false;
 
     for (struct journal_effect effect; frame_walk_next(&walk, &effect);) {
         if (journal_kind_of(&effect) == JOURNAL_MARK) {
-            if (has_deletion && slice_equal(walk.text, cause_mark(CAUSE_CLIENT)))
-                return true;
+            if (without_expiries && slice_equal(walk.text, cause_mark(CAUSE_EXPIRY)))
+                return false;
+            is_write |= has_deletion && slice_equal(walk.text, cause_mark(CAUSE_CLIENT));
         } else if (without_expiries && journal_kind_of(&effect) == JOURNAL_KEY && effect.keys < 0 && effect.expires < 0) {
             has_deletion = true;
         } else {
-            return true;
+            is_write = true;
         }
     }
-    return false;
+    return is_write;
 }
 
 static bool until_write(void *context, const struct frame *f)

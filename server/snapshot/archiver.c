@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "base/spool.h"
 #include "base/thread.h"
-#include "engine/set/txn/flush.h"
+#include "engine/set/txn/commit.h"
 #include "persistence/segment.h"
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"

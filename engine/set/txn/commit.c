@@ -42,6 +42,16 @@ void txn_set_cause(struct txn *t, enum cause cause)
     t->effects.cause = cause;
 }
 
+void txn_note_expired_fields(struct txn *t)
+{
+    t->effects.expires_fields = true;
+}
+
+void set_mark_deletions(struct set *s, bool on)
+{
+    atomic_store(&s->modes.marks_deletions, on);
+}
+
 static void mark_cause(struct txn *t, unsigned db)
 {
     const struct slice mark = cause_mark(t->effects.cause);
@@ -59,7 +69,7 @@ static void text_begin(struct txn *t, unsigned db)
         buf_reserve(&t->effects.text, MULTI_BYTES);
         t->effects.text.size = MULTI_BYTES;
         t->effects.marked_cause = CAUSE_CLIENT;
-        t->effects.deletes_early = false;
+        t->effects.deletes_early = t->effects.expires_fields = false;
     } else if (t->effects.list[t->effects.count - 1].db != db) {
         char digits[8];
         int n = snprintf(digits, sizeof digits, "%u", db % 100000);
@@ -167,21 +177,23 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
 /* ---- Commit ---- */
 
 /* Rule 3 of cause.h. Returns whether it has added a mark. A replica repeats the marks of its master instead. */
-static bool mark_early_deletion(struct txn *t)
+static bool mark_deletion(struct txn *t)
 {
     const uint16_t db = t->effects.list[t->effects.count - 1].db;
+    const struct slice mark = cause_mark(t->effects.expires_fields ? CAUSE_EXPIRY : CAUSE_CLIENT);
 
-    if (!t->effects.deletes_early || t->options.follow || !atomic_load_explicit(&t->set->modes.marks_deletions, memory_order_relaxed))
+    if (!(t->effects.deletes_early || t->effects.expires_fields) || t->options.follow ||
+        !atomic_load_explicit(&t->set->modes.marks_deletions, memory_order_relaxed))
         return false;
-    buf_append_slice(&t->effects.text, cause_mark(CAUSE_CLIENT));
-    effect_add(t, cause_mark(CAUSE_CLIENT).size)->db = db;
+    buf_append_slice(&t->effects.text, mark);
+    effect_add(t, mark.size)->db = db;
     return true;
 }
 
 static struct slice text_finish(struct txn *t)
 {
     struct journal_effect *own;
-    size_t commands = t->effects.marks + mark_early_deletion(t);
+    size_t commands = t->effects.marks + mark_deletion(t);
     uint16_t db;
 
     for (size_t i = t->lane.frame_effects; i < t->effects.count; i++)

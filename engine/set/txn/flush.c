@@ -285,11 +285,6 @@ void set_follow(struct set *s, bool follow)
         set_go_on(s);
 }
 
-void set_mark_deletions(struct set *s, bool on)
-{
-    atomic_store(&s->modes.marks_deletions, on);
-}
-
 enum err set_follow_flush(struct set *s, unsigned first, unsigned count, struct slice stream, unsigned db, lsn_t *end)
 {
     const struct slice words = SLICE_LITERAL("*1\r\n$7\r\nFLUSHDB\r\n");

@@ -37,9 +37,6 @@ void set_between_transactions(struct set *s, void *context, void (*run)(void *co
  */
 void set_follow(struct set *s, bool follow);
 
-/* Whether the log tells a client's deletion of a key that has an expiry time from its expiry (slot/cause.h). */
-void set_mark_deletions(struct set *s, bool on);
-
 /* FLUSHDB or FLUSHALL of a primary's stream: databases first .. first + count - 1 are emptied. stream: the bytes; db:
  * selected behind them. */
 enum err set_follow_flush(struct set *s, unsigned first, unsigned count, struct slice stream, unsigned db, lsn_t *end);

@@ -79,6 +79,7 @@ struct txn_effects {
     void *save_context;
     enum cause cause, marked_cause; /* of the running command; of the last effect */
     bool deletes_early;             /* the frame deletes a key before its expiry time */
+    bool expires_fields;            /* txn_note_expired_fields */
 };
 
 /* What it has done to objects and counts (change.c). */

@@ -102,11 +102,14 @@ def stray_write_after_reboot() -> None:
 
 
 def outlive(repository: Repository, stray: Sequence[str] = ()) -> str:
-    """The old master comes back for a moment, and keys expire on it. Returns the option that named its owner before."""
+    """The old master comes back for a moment, and keys and fields expire on it. Returns the option that named its owner before."""
     with Clock() as clock, pair(repository, env=clock.env) as (old, new):
         production = id_option(repository)
         for key in ("session", "unread"):
             must(old, "SET", key, 1, "EX", 100)
+        must(old, "HSET", "fields", "first", 1, "last", 1)
+        must(old, "HEXPIRE", "fields", 100, "FIELDS", 2, "first", "last")
+        must(old, "EXPIRE", "fields", 500)
         wait_caught_up(old, new)
         fail_over(old, new)
         old.start()
@@ -114,15 +117,15 @@ def outlive(repository: Repository, stray: Sequence[str] = ()) -> str:
             must(old, *stray)
         clock.set(101)
         equal(must(old, "EXISTS", "session"), 0)
-        wait_until(lambda: must(old, "DBSIZE") == 1, 60, "the other key has expired in the background")
+        wait_until(lambda: must(old, "DBSIZE") == 1, 60, "the others have expired in the background")
         old.stop()
         clock.set(1000)
-        must(new, "DEL", "session", "unread")
+        must(new, "DEL", "session", "unread", "fields")
         new.stop()
     return production
 
 
-@test("a key that expires on an old master does not make it an owner of its own")
+@test("keys and hash fields that expire on an old master do not make it an owner of its own")
 def expiry() -> None:
     repository = Repository()
     equal(restored_keys(repository, "--until=latest", outlive(repository)), [b"common", b"promoted"])
@@ -131,7 +134,7 @@ def expiry() -> None:
 
 @test("a client's deletion of a key with an expiry time counts as a write to the old master")
 def early_deletion() -> None:
-    for stray in (("DEL", "session"), ("EXPIRE", "session", "-1"), ("GETEX", "session", "PXAT", "1")):
+    for stray in (("DEL", "session"), ("EXPIRE", "session", "-1"), ("GETEX", "session", "PXAT", "1"), ("HDEL", "fields", "first")):
         repository = Repository()
         true("more than one" in refusal_of_latest(repository, "--until=latest", outlive(repository, stray)), f"after {stray}")
 
