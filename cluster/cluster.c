@@ -436,6 +436,9 @@ static void handle(struct cluster *c, const struct cluster_event *event)
     case CLUSTER_EVENT_ABANDONED:
         arrival_abandon(c, event->slots, event->slot_count);
         break;
+    case CLUSTER_EVENT_MASTER_DROPS:
+        arrival_on_master_drop(c, event->slots, event->slot_count);
+        break;
     case CLUSTER_EVENT_DEPARTING:
         departure_offer(c, node_find_slice(c, event->bytes), event->slots, event->slot_count);
         break;

@@ -46,6 +46,13 @@ void arrival_begin(struct cluster *c, const slot_t *slots, size_t count)
     }
 }
 
+void arrival_on_master_drop(struct cluster *c, const slot_t *slots, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (is_leaving_master(c, slots[i]))
+            slots_set_unclaimed(c, slots[i], true);
+}
+
 /* It may be an open claim: who takes over asks a majority. There is no doubt about a slot that the ledger names. */
 static void claim_in_doubt(struct cluster *c, slot_t slot)
 {

@@ -142,6 +142,25 @@ static void report_arriving(struct cluster_service *s)
     free(slots);
 }
 
+/* Likewise of slots whose keys its primary deletes. */
+static void report_dropping(struct cluster_service *s)
+{
+    uint8_t bits[SLOTS / 8] = {0};
+    struct buf text = {0};
+
+    if (repl_take_mark(s->repl, REPL_MARK_DROPPING, &text) && slot_ranges_parse(buf_slice(&text), bits)) {
+        slot_t *slots = xmalloc(SLOTS * sizeof *slots);
+        size_t count = 0;
+
+        for (unsigned slot = 0; slot < SLOTS; slot++)
+            if ((bits[slot / 8] >> slot % 8 & 1) != 0)
+                slots[count++] = (slot_t)slot;
+        (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_MASTER_DROPS, .slots = slots, .slot_count = count});
+        free(slots);
+    }
+    buf_free(&text);
+}
+
 /* Likewise of slots that SETSLOT opened there. */
 static void report_open(struct cluster_service *s)
 {
@@ -171,6 +190,7 @@ static void report_data(struct cluster_service *s)
     report_holdings(s);
     if (node_is_replica(s->node)) {
         report_open(s); /* first: keys that MIGRATE has brought are no sign of a claim */
+        report_dropping(s);
         report_arriving(s);
     }
     do {

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -32,8 +33,10 @@
 #include "server/cluster/slot_drop.h"
 #include "server/cluster/write_hold.h"
 #include "server/net/tls_settings.h"
+#include "server/node/commit_gate.h"
 #include "server/node/node.h"
 #include "server/replication/state/repl_ledger.h"
+#include "server/replication/state/repl_slot_marks.h"
 #include "server/snapshot/origin.h"
 
 enum { NODES_CONF_BYTES_MAX = 64 << 20 };
@@ -51,6 +54,18 @@ static void guard_exec(void *context, bool begin)
 static void on_dropped(void *context, slot_t slot)
 {
     cluster_service_step(context, &(struct cluster_event){.type = CLUSTER_EVENT_DROPPED, .slots = &slot, .slot_count = 1}, NULL, NULL);
+}
+
+/* The replicas of a synchronous shard learn it from the ledger. */
+static bool announce_drop(void *context, slot_t first, slot_t last)
+{
+    struct cluster_service *s = context;
+    char range[sizeof "16383-16383"];
+
+    if (s->repl == NULL || commit_gate_is_on(node_commit_gate(s->node)))
+        return true;
+    snprintf(range, sizeof range, "%u-%u", first % SLOTS, last % SLOTS);
+    return repl_tell_mark(s->repl, REPL_MARK_DROPPING, slice_str(range), true);
 }
 
 static bool is_replica(void *context)
@@ -244,8 +259,12 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
     peer_watermarks_load(s);
     s->found_end = identity_found_end(s->core);
     s->is_unproven = s->is_unconfirmed = identity_status(s->core) != IDENTITY_STATUS_OK;
-    s->drop = slot_drop_new(&(struct slot_drop_options){
-        .set = node_set(s->node), .journal = node_journal(s->node), .dropped = on_dropped, .forbidden = is_replica, .context = s});
+    s->drop = slot_drop_new(&(struct slot_drop_options){.set = node_set(s->node),
+                                                        .journal = node_journal(s->node),
+                                                        .dropped = on_dropped,
+                                                        .forbidden = is_replica,
+                                                        .announce = announce_drop,
+                                                        .context = s});
     s->hold = write_hold_new(s->node, cluster_service_on_held, s);
     /* In a group and in a copy, the core says what it waits for. */
     if (cluster_data_lost(s->core) && node_is_cluster(s->node) && identity_status(s->core) != IDENTITY_STATUS_COPY)

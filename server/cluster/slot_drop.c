@@ -5,6 +5,7 @@
  * (1) `dropped` is said only when nothing is left of the slot and that is durable. A slot whose drop failed or was stopped is not
  *     told: the core asks again at the next start.
  * (2) Slots with very many keys lose most of them in small transactions first.
+ * (3) The log announces a drop before its first deletion. A replica may get both before the bus tells it of the slot's new owner.
  */
 #include "server/cluster/slot_drop.h"
 
@@ -25,7 +26,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KEYS_PER_ROUND = 64 };
+enum { KEYS_PER_ROUND = 64, ANNOUNCE_RETRY_MS = 10 };
 
 struct slot_drop {
     /* Set once */
@@ -201,6 +202,17 @@ static bool take_run(struct slot_drop *d, slot_t *first, slot_t *last)
     return true;
 }
 
+/* False if the thread is stopping, or if this node has become a replica. */
+static bool announce(struct slot_drop *d, slot_t first, slot_t last)
+{
+    while (!d->options.announce(d->options.context, first, last)) {
+        if (background_is_stopping(&d->thread) || d->options.forbidden(d->options.context))
+            return false;
+        (void)background_wait(&d->thread, ANNOUNCE_RETRY_MS);
+    }
+    return true;
+}
+
 static void run(void *context)
 {
     struct slot_drop *d = context;
@@ -213,7 +225,7 @@ static void run(void *context)
         taken = take_run(d, &first, &last);
         pthread_mutex_unlock(&d->lock);
         if (taken)
-            for (unsigned next = first; next <= last;)
+            for (unsigned next = announce(d, first, last) ? first : SLOTS; next <= last;)
                 next = drop(d, (slot_t)next, last);
         else if (d->slots > 0)
             give_back(d);

@@ -20,6 +20,8 @@ struct slot_drop_options {
     void (*dropped)(void *context, slot_t slot); /* on the thread of the drop, no lock held */
     /* With the slot locked: this node follows another one now, whose data it must not touch. The slot is let go. */
     bool (*forbidden)(void *context);
+    /* Like `dropped`, before the first key goes: tells the replicas in the log. False: not now, so ask again. */
+    bool (*announce)(void *context, slot_t first, slot_t last);
     void *context;
 };
 

@@ -23,6 +23,7 @@ enum { RECENT_CHANGES_MAX = 32 }; /* far more than happen while the position of 
 static const char *const prefixes[REPL_MARKS] = {
     [REPL_MARK_ARRIVING] = "cairn-arriving ",
     [REPL_MARK_OPEN] = "cairn-open ",
+    [REPL_MARK_DROPPING] = "cairn-dropping ",
 };
 
 /* The last changes of one mark on this master. */
@@ -117,7 +118,10 @@ bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, boo
     pthread_mutex_lock(&r->role.lock);
     may = repl_may_mark(r);
     if (may) {
-        remember(r->marks, which, buf_slice(&message), repl_append_mark(r, buf_slice(&text)));
+        const lsn_t position = repl_append_mark(r, buf_slice(&text));
+
+        if (which != REPL_MARK_DROPPING)
+            remember(r->marks, which, buf_slice(&message), position);
         may = wal_write(r->wal) == OK;
     }
     pthread_mutex_unlock(&r->role.lock);
@@ -140,9 +144,14 @@ void repl_repeat_marks(struct repl *r)
 
 void repl_note_mark(struct repl *r, enum repl_mark which, struct slice text)
 {
+    struct buf *kept = &r->marks->last[which].text;
+
     pthread_mutex_lock(&r->link.lock);
-    buf_clear(&r->marks->last[which].text);
-    buf_append_slice(&r->marks->last[which].text, text);
+    if (which == REPL_MARK_DROPPING && r->marks->last[which].told && kept->size < SLOT_MARK_BYTES_MAX) /* only a cluster takes them */
+        buf_append_byte(kept, ',');
+    else
+        buf_clear(kept);
+    buf_append_slice(kept, text);
     r->marks->last[which].told = true;
     pthread_mutex_unlock(&r->link.lock);
 }
@@ -184,7 +193,7 @@ bool repl_take_mark(struct repl *r, enum repl_mark which, struct buf *text)
 
 void repl_marks_on_new_master(struct repl *r)
 {
-    r->marks->last[REPL_MARK_OPEN].told = false;
+    r->marks->last[REPL_MARK_OPEN].told = r->marks->last[REPL_MARK_DROPPING].told = false;
     pthread_mutex_lock(&r->marks->said_lock);
     for (int i = 0; i < REPL_MARKS; i++)
         r->marks->said[i].count = 0;

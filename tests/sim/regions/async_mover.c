@@ -38,6 +38,8 @@ static void log_open_slots(struct server *s)
 
 bool async_mover_receive(struct server *s, const struct cargo_entry *entry)
 {
+    if (entry->kind == ENTRY_DROP)
+        return tell(s, CLUSTER_EVENT_MASTER_DROPS, entry->slot, 0) && s->p.uplink.state == UPLINK_STREAMING;
     world_event(s->scene->world, s->index, &(struct cluster_event){.type = CLUSTER_EVENT_INHERIT, .bytes = buf_slice(&entry->bytes)});
     for (unsigned i = 0; i < s->scene->cargo.count && s->p.uplink.state == UPLINK_STREAMING; i++) {
         const slot_t slot = s->scene->cargo.slots[i].number;

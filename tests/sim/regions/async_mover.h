@@ -27,7 +27,7 @@ void async_mover_turn(struct scene *scene);
 /* Whether a move holds this master's writes to the slot. */
 bool async_mover_holds(const struct server *s, slot_t slot);
 
-/* A replica applies an ENTRY_OPEN. False if its link has ended meanwhile. */
+/* A replica applies an ENTRY_OPEN or an ENTRY_DROP. False if its link has ended meanwhile. */
 bool async_mover_receive(struct server *s, const struct cargo_entry *entry);
 
 /* A replica has installed a snapshot, which carries the last ENTRY_OPEN before its position. */

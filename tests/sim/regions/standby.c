@@ -174,7 +174,7 @@ static void apply_stream(struct server *s)
 
         if (!may_apply(s, entry))
             return;
-        if (entry.kind == ENTRY_OPEN && !async_mover_receive(s, &entry))
+        if ((entry.kind == ENTRY_OPEN || entry.kind == ENTRY_DROP) && !async_mover_receive(s, &entry))
             return;
         cargo_receive(s, write);
         journal_append(&s->log, write);

@@ -224,6 +224,7 @@ static void release(struct server *s)
 void cargo_drop(struct server *s, slot_t slot)
 {
     s->p.cargo.drops_due |= 1u << cargo_index(s->scene, slot);
+    s->p.cargo.drops_announced &= ~(1u << cargo_index(s->scene, slot));
 }
 
 /* One turn of a deletion that takes time. True when it is complete and durable. */
@@ -253,6 +254,9 @@ void cargo_turn(struct server *s)
             clients_turn(s, slot);
         if ((s->p.cargo.drops_due >> i & 1) == 0 || s->p.pause_end != 0)
             continue;
+        if (s->scene->regions.on && !s->scene->regions.is_synchronous && (s->p.cargo.drops_announced >> i & 1) == 0)
+            cargo_append(s, &(struct cargo_entry){.kind = ENTRY_DROP, .slot = slot});
+        s->p.cargo.drops_announced |= 1u << i;
         if (s->scene->regions.on && !delete_some(s, slot))
             continue;
         s->p.cargo.drops_due &= ~(1u << i);

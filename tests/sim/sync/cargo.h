@@ -24,9 +24,9 @@ struct counter {
     uint32_t write; /* the id of the last increment; 0 with a count: only some keys of the slot are here */
 };
 
-/* What an entry of a log means. The last two kinds occur only with regions. */
+/* What an entry of a log means. The last three kinds occur only with regions. */
 struct cargo_entry {
-    enum cargo_kind { ENTRY_OTHER, ENTRY_VALUE, ENTRY_MARK, ENTRY_OPEN, ENTRY_HOLDINGS } kind;
+    enum cargo_kind { ENTRY_OTHER, ENTRY_VALUE, ENTRY_MARK, ENTRY_OPEN, ENTRY_DROP, ENTRY_HOLDINGS } kind;
     slot_t slot;
     struct counter value;
     uint32_t previous; /* of an increment with regions: the one that it followed */
@@ -47,7 +47,7 @@ struct cargo {
 /* What ends with the process. */
 struct cargo_process {
     size_t mark; /* the position of the last mark that it has appended */
-    unsigned drops_due, held_count;
+    unsigned drops_due, drops_announced, held_count;
     struct cargo_reply {
         slot_t slot;
         struct counter value;
