@@ -285,7 +285,7 @@ static void start(struct cluster *c)
     for (size_t i = 0; i < c->node_count; i++) {
         struct node *n = c->nodes[i];
 
-        n->created = n->answered = c->now;
+        n->created = n->answered = n->unclaimed_since = c->now;
         n->ping_sent = n->heard_us = 0;
         if (n != c->myself)
             n->data_received = n->pong_received = c->now;

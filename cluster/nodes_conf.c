@@ -4,7 +4,7 @@
  *   id ip:port@bus[,hostname[,aux=value...]] flags master ping pong epoch link part...
  *   part: slot, first-last, [slot->-id] or [slot-<-id]
  *   vars currentEpoch N lastVoteEpoch N [droppingSlots first-last,...] [arrivingSlots first-last,...]
- *       [departingSlots first-last,...]
+ *       [departingSlots first-last,...] [unclaimed-FIRST last]...
  *       [masterOpen id>first-last,...;id<...;]
  *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [lostSince N] [copyId N]
  *       [syncSalt N] [syncRecords promise/record,...] [changedShard 1] [meet-id 1]... [groupKind new|data|witness]
@@ -131,6 +131,20 @@ static void print_bits(const char *name, const uint8_t *bits, struct buf *out)
     ranges_print(bits, out);
 }
 
+/* A node that forgot these marks would tell others that the owner claims the slots with its present epoch. Older versions skip numbers. */
+static void print_unclaimed(const struct cluster *c, struct buf *out)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        const unsigned first = slot;
+
+        if (!slots_unclaimed(c, (slot_t)slot))
+            continue;
+        while (slot + 1 < SLOTS && slots_unclaimed(c, (slot_t)(slot + 1)))
+            slot++;
+        buf_append_format(out, " unclaimed-%u %u", first, slot);
+    }
+}
+
 void nodes_conf_print(const struct cluster *c, struct buf *out)
 {
     uint8_t open[SLOT_BYTES], sure[SLOT_BYTES];
@@ -156,6 +170,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
     identity_conf_print(c, out);
     if (c->failover->changed_shard)
         buf_append_str(out, " changedShard 1");
+    print_unclaimed(c, out);
     if (c->dropping_count > 0)
         print_bits("droppingSlots", c->dropping, out);
     if (c->ownership->arriving_count > 0 && (c->planted_bugs & CLUSTER_BUG_ARRIVAL_NOT_MARKED) == 0)
@@ -482,6 +497,18 @@ static bool parse_variable(struct cluster *c, struct slice name, struct slice te
     return true;
 }
 
+static bool load_unclaimed(struct cluster *c, struct slice name, uint64_t last)
+{
+    uint64_t first;
+
+    if (!slice_skip(&name, "unclaimed-") || !num_parse_u64(name, &first))
+        return false;
+    for (uint64_t slot = first; slot <= last && slot < SLOTS; slot++)
+        if (c->owner[slot] != NULL && c->owner[slot] != c->myself)
+            slots_set_unclaimed(c, (slot_t)slot, true);
+    return true;
+}
+
 static bool is_number(struct slice name)
 {
     return slice_equal(name, SLICE_LITERAL("currentEpoch")) || slice_equal(name, SLICE_LITERAL("lastVoteEpoch")) ||
@@ -542,7 +569,7 @@ static enum err load_vars(struct cluster *c, struct slice rest)
             c->sync->salt = value;
         } else if (slice_equal(name, SLICE_LITERAL("changedShard"))) {
             c->failover->changed_shard = value != 0;
-        } else if (!repair_pause_load(c, name, value) && !identity_conf_load(c, name, value)) {
+        } else if (!load_unclaimed(c, name, value) && !repair_pause_load(c, name, value) && !identity_conf_load(c, name, value)) {
             handshake_load_meet(c, name);
         }
     }

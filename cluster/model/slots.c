@@ -150,6 +150,7 @@ void slots_set_unclaimed(struct cluster *c, slot_t slot, bool unclaimed)
         bit_clear(c->unclaimed, slot);
         c->owner[slot]->unclaimed_count--;
     }
+    cluster_changed(c);
 }
 
 bool slots_set_bit(uint8_t bits[SLOT_BYTES], unsigned *count, slot_t slot, bool on)

@@ -1,6 +1,7 @@
 /*
  * test_update.c - the slot update rule: who has a slot, and what becomes of the keys of who had it.
  */
+#include "cluster/model/slots.h"
 #include "scene.h"
 #include "tests/unit/suite.h"
 
@@ -144,6 +145,25 @@ START_TEST(update_rule__a_slot_whose_owner_stopped_claiming_goes_to_any_claimer)
     lab_say(&l, b, CODEC_PING);
     ck_assert_ptr_eq(l.core->owner[100], lab_node(&l, b));
     ck_assert_ptr_eq(l.core->owner[120], lab_node(&l, a));
+    lab_close(&l);
+}
+END_TEST
+
+START_TEST(update_rule__a_restart_does_not_give_the_owners_new_epoch_to_slots_that_it_has_stopped_claiming)
+{
+    struct lab l, again;
+    struct peer *a;
+
+    lab_open(&l);
+    a = lab_peer(&l, 0, 'a', 5, 100, 199);
+    scene_claims(a, 120, 198);
+    a->config_epoch = 6;
+    lab_say(&l, a, CODEC_PING);
+    lab_ticks(&l, 1000);
+    scene_restart(&again, &l, false);
+    for (slot_t slot = 99; slot <= 200; slot++)
+        ck_assert(slots_unclaimed(again.core, slot) == ((slot >= 100 && slot < 120) || slot == 199));
+    lab_close(&again);
     lab_close(&l);
 }
 END_TEST
@@ -453,6 +473,7 @@ int main(void)
     tcase_add_test(tests, update_rule__a_slot_that_was_given_up_goes_to_a_replaced_master_if_nobody_else_claims_it);
     tcase_add_test(tests, update_rule__a_sender_with_an_old_claim_is_told_by_update);
     tcase_add_test(tests, update_rule__a_slot_whose_owner_stopped_claiming_goes_to_any_claimer);
+    tcase_add_test(tests, update_rule__a_restart_does_not_give_the_owners_new_epoch_to_slots_that_it_has_stopped_claiming);
     tcase_add_test(tests, update_rule__a_mark_is_forgotten_when_the_owner_claims_again);
     tcase_add_test(tests, update_rule__slots_that_were_handed_over_are_dropped_after_persist_and_map);
     tcase_add_test(tests, update_rule__keys_of_a_lost_slot_that_the_claimant_does_not_have_stay_and_open_it);
