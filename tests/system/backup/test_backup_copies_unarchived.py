@@ -2,7 +2,8 @@
 from collections.abc import Sequence
 
 from harness.cluster import Cluster, cli
-from harness.copies import copy_data, copy_folders, keys_by_owner, run_for_a_while, write_keys
+from harness.copies import (back_up_move_and_original, copy_folders, keys_by_owner, promote_rebooted_standby, run_for_a_while,
+                            start_old_region_alone, write_keys)
 from harness.group import Group
 from harness.powercut import PoweredServer, boot_anew
 from harness.regions import RegionCluster
@@ -152,11 +153,7 @@ def back_after_disaster() -> None:
         west.restart()
         r.settle()
         must(west, "SET", "promoted", 1)
-        west.stop()
-        r.exchange_roles()
-        east.start()
-        r.settle()
-        must(east, "SET", "lost", 1)
+        start_old_region_alone(r)
         repository.backup(east)
         r.exchange_roles()
         west.start()
@@ -176,19 +173,9 @@ def rebooted_standby() -> None:
     with RegionCluster(1) as r:
         east, west = r.nodes
         repository.backup(east)
-        r.wait_caught_up()
-        r.kill(r.nodes)
-        boot_anew(west)
-        west.start()
-        r.promote()
-        r.settle()
-        must(west, "SET", "promoted", 1)
+        promote_rebooted_standby(r)
         repository.backup(west)
-        west.stop()
-        r.exchange_roles()
-        east.start()
-        r.settle()
-        must(east, "SET", "lost", 1)
+        start_old_region_alone(r)
         repository.backup(east)
     true("prune --all --owner" in refusal_of_latest(repository), "the refusal names the way out")
     equal(keys_by_owner(repository), [[b"lost"], [b"promoted"]])
@@ -201,17 +188,12 @@ def pruned_siblings() -> None:
     repository = Repository()
     with Server() as server:
         repository.backup(server)
-        server.stop()
-        with Server(folder=copy_data(server, temporary_folder())) as copy:
-            must(copy, "SET", "staging", 1)
-            repository.backup(copy)
-        must(server.start(), "SET", "production", 1)
-        repository.backup(server)
+        back_up_move_and_original(repository, server)
         boot_anew(server)
         repository.backup(server.restart())
     repository.run("prune", "--force", "--keep-last=1")
     equal(repository.run("list").count("the copy or the original of"), 2)
-    equal(keys_by_owner(repository), [[b"production"], [b"staging"]])
+    equal(keys_by_owner(repository), [[b"left"], [b"moved"]])
 
 
 @test("prune keeps the last backup of a cluster, and restore names it, while the later ones may be of its copy")

@@ -3,7 +3,8 @@ import contextlib
 from typing import Any
 
 from harness.cluster import Cluster
-from harness.copies import archive_for_a_while, copy_data, copy_folders, copy_of, keys_by_owner, run_for_a_while, write_keys
+from harness.copies import (archive_for_a_while, copy_data, copy_folders, copy_of, keys_by_owner, promote_rebooted_standby,
+                            run_for_a_while, start_old_region_alone, write_keys)
 from harness.group import Group
 from harness.in_sync import ask, field
 from harness.one_shard import make_shard
@@ -257,19 +258,9 @@ def rebooted_standby() -> None:
         east, west = r.nodes
         repository.backup(east)
         old_id = f"--owner={owners(repository)[0]['id']}"
-        r.wait_caught_up()
-        r.kill(r.nodes)
-        boot_anew(west)
-        west.start()
-        r.promote()
-        r.settle()
-        must(west, "SET", "promoted", 1)
+        promote_rebooted_standby(r)
         archived(west)
-        west.stop()
-        r.exchange_roles()
-        east.start()
-        r.settle()
-        must(east, "SET", "lost", 1)
+        start_old_region_alone(r)
         archived(east)
         wait_until(lambda: len(owners(repository)) == 2, 60, "the old region has archived after the promotion", 0.3)
         true("--owner" in refusal_of_latest(repository, "--until=latest"), "the promoted region may be a copy")

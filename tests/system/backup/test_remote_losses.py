@@ -1,5 +1,4 @@
 """A repository that has lost files does not damage its copy, and is repaired from it."""
-import contextlib
 import glob
 import os
 import pathlib
@@ -7,7 +6,7 @@ import shutil
 from typing import Iterator
 
 from harness.clock import Clock
-from harness.disk import own_disk
+from harness.disk import fill_disk, own_disk
 from harness.pushing import archive_rounds, archiving_and_pushed, folder_and_bucket, metadata, segments
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
@@ -172,9 +171,7 @@ def _() -> None:
             fill(node, 1)
             folder.backup(node)
         folder.run("push", bucket.path)
-        with contextlib.suppress(OSError), open(disk + "/filler", "wb", buffering=0) as filler:
-            while True:
-                filler.write(bytes(1024))
+        fill_disk(disk)
         folder.run("prune", "--keep-last=1")
         folder.run("push", "--delete", bucket.path)
         equal(len(bucket.names()), 1)

@@ -6,8 +6,10 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from harness.cluster import Cluster
+from harness.powercut import boot_anew
+from harness.regions import RegionCluster
 from harness.restoring import everywhere, owners, restored_keys
-from harness.server import Server, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
 
 OVERLAP_S = 3  # persistence/timeline/copies.h
@@ -43,6 +45,45 @@ def copy_of(cluster: Cluster, repository: Repository, later: bool = False) -> It
         cluster.wait_ok()
         copy.wait_ok()
         yield copy
+
+
+def back_up_move_and_original(repository: Repository, server: Server) -> None:
+    """The server's folder is copied and started elsewhere. Then both take a write of their own, and are backed up."""
+    server.stop()
+    with Server(folder=copy_data(server, temporary_folder())) as moved:
+        must(moved, "SET", "moved", 1)
+        repository.backup(moved)
+    must(server.start(), "SET", "left", 1)
+    repository.backup(server)
+
+
+def split_server(repository: Repository) -> str:
+    """Leaves two owners that come from one server. Returns the option that named it, which now means the one with the key "left"."""
+    with Server() as server:
+        repository.backup(server)
+        original = f"--owner={owners(repository)[0]['id']}"
+        back_up_move_and_original(repository, server)
+    return original
+
+
+def promote_rebooted_standby(r: RegionCluster) -> None:
+    """Each region has one node. Both lose power, and only the standby comes back."""
+    r.wait_caught_up()
+    r.kill(r.nodes)
+    boot_anew(*r.west)
+    r.start(r.west)
+    r.promote()
+    r.settle()
+    must(r.west[0], "SET", "promoted", 1)
+
+
+def start_old_region_alone(r: RegionCluster) -> None:
+    """Each region has one node. The old one does not hear of the promotion, and takes a write."""
+    r.west[0].stop()
+    r.exchange_roles()
+    r.east[0].start()
+    r.settle()
+    must(r.east[0], "SET", "lost", 1)
 
 
 def run_for_a_while() -> None:

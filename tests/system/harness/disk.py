@@ -24,3 +24,9 @@ def own_disk(megabytes: int) -> Iterator[str]:
         yield folder
     finally:
         subprocess.run(["umount", "-l", folder], check=False)
+
+
+def fill_disk(folder: str) -> None:
+    with contextlib.suppress(OSError), open(f"{folder}/filler", "wb", buffering=0) as filler:
+        while True:
+            filler.write(bytes(1024))
