@@ -1,29 +1,20 @@
 """prune --all does not delete more than the operator meant."""
-from harness.copies import copy_data, keys_by_owner
+import os
+import shutil
+from pathlib import Path
+
+from harness.copies import keys_by_owner, split_server
+from harness.disk import fill_disk, own_disk
 from harness.pushing import folder_and_bucket
 from harness.restoring import owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
-from harness.server import Server, free_port, must, temporary_folder
+from harness.server import Server, free_port, must
 from harness.snapshots import Encrypted, Repository, archived, archiving
 
 
-def split(repository: Repository) -> str:
-    """A server moves, and its old folder is backed up once more. Returns the option that names the old one."""
-    with Server() as server:
-        repository.backup(server)
-        original = f"--owner={owners(repository)[0]['id']}"
-        server.stop()
-        with Server(folder=copy_data(server, temporary_folder())) as moved:
-            must(moved, "SET", "moved", 1)
-            repository.backup(moved)
-        must(server.start(), "SET", "left", 1)
-        repository.backup(server)
-    return original
-
-
-def expect_no_second_deletion(repository: Repository, original: str) -> None:
-    true("deleted already" in repository.run("prune", "--all", original, status=1), "the id means the other owner now")
+def expect_no_second_deletion(repository: Repository, original: str, reason: str = "deleted already") -> None:
+    true(reason in repository.run("prune", "--all", original, status=1), "the id means the other owner now")
     repository.run("verify")
     equal(restored_keys(repository), [b"moved"])
     (last,) = repository.names()
@@ -34,7 +25,7 @@ def expect_no_second_deletion(repository: Repository, original: str) -> None:
 def repeated_deletion() -> None:
     with Mock() as mock:
         for repository in (Repository(), Encrypted(), mock.repository()):
-            original = split(repository)
+            original = split_server(repository)
             repository.run("prune", "--all", original)
             expect_no_second_deletion(repository, original)
 
@@ -44,13 +35,29 @@ def repeated_in_copies() -> None:
     with Mock() as mock:
         folder, bucket = folder_and_bucket(mock)
         pulled = folder_and_bucket(mock)[0]
-        original = split(folder)
+        original = split_server(folder)
         folder.run("push", bucket.path)
         folder.run("prune", "--all", original)
         folder.run("push", "--delete", bucket.path)
         pulled.run("pull", bucket.path, first=True)
         for repository in (pulled, bucket):
             expect_no_second_deletion(repository, original)
+
+
+@test("a repeated prune --all does not delete the remaining owner on a full disk either, even if the first run did not end")
+def repeated_on_full_disk() -> None:
+    for frees_space in (True, False):
+        with own_disk(16) as disk:
+            repository = Repository()
+            repository.path = f"{disk}/backups"
+            original = split_server(repository)
+            if not frees_space:
+                shutil.copytree(repository.path, f"{disk}/links", copy_function=os.link)
+            fill_disk(disk)
+            repository.run("prune", "--all", original, status=0 if frees_space else 1)
+            Path(disk, "filler").unlink()
+            expect_no_second_deletion(repository, original, "deleted already" if frees_space else "was interrupted")
+            equal(list(Path(repository.path).glob("deleting-*")), [])
 
 
 @test("prune --all deletes each new server at one address")

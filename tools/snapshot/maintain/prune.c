@@ -419,7 +419,8 @@ static const struct until *pruned_until(void)
 static enum err prune_all(struct prune *p)
 {
     const struct catalog *c = p->catalog;
-    enum err e, named = OK;
+    bool is_record_pending = false;
+    enum err e;
 
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &p->only));
@@ -435,8 +436,10 @@ static enum err prune_all(struct prune *p)
     if (e != OK)
         return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");
     TRY(record_backups(p));
-    if (delete_all && !dry_run && (named = prune_guard_record(c, p->only, owner_name)) != ERR_NO_SPACE)
-        TRY(named);
+    if (delete_all && !dry_run && (e = prune_guard_begin(c, p->only, owner_name, &is_record_pending)) != OK &&
+        !(force && e == ERR_NO_SPACE))
+        return err_context(e, "nothing was deleted, because the deletion cannot be recorded%s",
+                           e == ERR_NO_SPACE ? " (free some space, or add --force)" : "");
     for (size_t i = 0; i < c->backup_count; i++) {
         printf("%s %s of %s%s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
                c->owners[c->backups[i].owner].id,
@@ -446,8 +449,8 @@ static enum err prune_all(struct prune *p)
     }
     TRY(sweep(p));
     TRY(sweep_log(p));
-    if (named == ERR_NO_SPACE) /* only the deletion has made room */
-        TRY(prune_guard_record(c, p->only, owner_name));
+    if (is_record_pending) /* only the deletion has made room */
+        TRY(prune_guard_finish(c, p->only, owner_name));
     return pruned_save(&p->record);
 }
 
@@ -496,7 +499,7 @@ int part_prune(int argc, char **argv)
         {"--keep-yearly", NULL, OPTION_NUMBER, &keep[5], "N", "the same for years"},
         OWNER_ROW(&owner_name),
         {"--all", NULL, OPTION_FLAG, &delete_all, NULL, "with --owner: delete all its backups and its archived log"},
-        {"--force", NULL, OPTION_FLAG, &force, NULL, "also delete backups that are kept because they may be of another server or cluster"},
+        {"--force", NULL, OPTION_FLAG, &force, NULL, "also delete backups that may be of another owner, or that a successor still needs"},
         {"--dry-run", NULL, OPTION_FLAG, &dry_run, NULL, "print what would be deleted, but delete nothing"},
     };
     static const struct command_words c = {
