@@ -13,6 +13,7 @@
 #include "cluster/group/contact.h"
 #include "cluster/group/membership.h"
 #include "cluster/model/action.h"
+#include "cluster/region/region_state.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
@@ -153,6 +154,8 @@ const char *switchover_refuses_reset(struct cluster *c)
         return "ERR this node has not joined a group";
     if (sync_region_is_ahead(c, &c->sync->own->record)) /* its term would outrank those of the active region */
         return "ERR the active region has changed, and this node has not received the activation yet";
+    if (c->region->awaits_list)
+        return "ERR the standby has been promoted. See group_waiting_for in INFO group";
     if (c->group->kind == GROUP_KIND_WITNESS)
         return "ERR this node is a witness and holds no data. Send SYNCSET RESET to a data node";
     for (size_t i = 1; i < c->node_count && !sync_is_member(c); i++) {

@@ -1,5 +1,5 @@
 /*
- * unlisted_standby.c - such a list is either a removal of the standby or an old configuration file, and the file does not say which.
+ * unlisted_standby.c - a configuration file that lacks the standby is either old or a removal, and does not say which.
  *
  * (1) A standby that does not answer after the start is removed. That is how an operator removes one by editing the files.
  * (2) A standby that answers remains a member, until CONFIG SET gives this node a list.

@@ -312,6 +312,7 @@ START_TEST(old_list__stops_the_old_region_until_one_of_its_nodes_lists_the_stand
     promote_west();
     restart_without_standby("abc");
     assert_east_awaits_list();
+    assert_contains(reset(A), "the standby has been promoted");
     net_kill(&net, "def");
     net_run(&net, SETTLE_MS);
     ck_assert(!east_serves());
