@@ -151,7 +151,7 @@ END_TEST
 
 START_TEST(update_rule__a_restart_does_not_give_the_owners_new_epoch_to_slots_that_it_has_stopped_claiming)
 {
-    struct lab l, again;
+    struct lab l, again = {0};
     struct peer *a;
 
     lab_open(&l);
