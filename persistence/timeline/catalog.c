@@ -168,6 +168,12 @@ msec_t catalog_line_seen_ms(const struct catalog *c, size_t first)
     return seen_ms;
 }
 
+bool catalog_same_series(const struct catalog *c, const struct catalog_backup *a, const struct catalog_backup *b)
+{
+    return a->owner == b->owner && a->partial == b->partial && a->superseded == b->superseded &&
+           (!a->partial || catalog_root(c, a->histories[0]) == catalog_root(c, b->histories[0]));
+}
+
 bool catalog_is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner)
 {
     for (size_t i = 0; i < c->history_count; i++)

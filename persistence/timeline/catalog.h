@@ -170,6 +170,9 @@ bool catalog_continues(const struct catalog *c, size_t history, const struct cat
 /* The first node of a backup that the log of `history` continues; NULL: none, or the backup is damaged. */
 const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b);
 
+/* Whether the later of two backups replaces the earlier one. The rules of prune apply to each such series separately. */
+bool catalog_same_series(const struct catalog *c, const struct catalog_backup *a, const struct catalog_backup *b);
+
 /* Whether some history of the owner continues a node of the backup. */
 bool catalog_is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner);
 

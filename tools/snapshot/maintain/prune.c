@@ -64,12 +64,6 @@ static bool same_period(int rule, msec_t a_ms, msec_t b_ms)
     return strcmp(first, second) == 0;
 }
 
-static bool same_series(const struct catalog *c, const struct catalog_backup *a, const struct catalog_backup *b)
-{
-    return a->owner == b->owner && a->partial == b->partial && a->superseded == b->superseded &&
-           (!a->partial || catalog_root(c, a->histories[0]) == catalog_root(c, b->histories[0]));
-}
-
 static void choose_in_series(struct prune *p, size_t newest)
 {
     const struct catalog_backup *backups = p->catalog->backups;
@@ -79,7 +73,7 @@ static void choose_in_series(struct prune *p, size_t newest)
         msec_t last = -1;
 
         for (size_t i = newest + 1; i-- > 0 && left > 0;) {
-            if (!same_series(p->catalog, &backups[i], &backups[newest]) ||
+            if (!catalog_same_series(p->catalog, &backups[i], &backups[newest]) ||
                 (last >= 0 && same_period(rule, backups[i].manifest.time_ms, last)))
                 continue;
             p->stays[i] = true;
@@ -200,7 +194,7 @@ static void keep_bases(struct prune *p)
 static const struct catalog_backup *next_in_series(const struct catalog *c, const struct catalog_backup *b)
 {
     for (const struct catalog_backup *later = b + 1; later < c->backups + c->backup_count; later++)
-        if (same_series(c, b, later))
+        if (catalog_same_series(c, b, later))
             return later;
     return NULL;
 }
@@ -328,7 +322,7 @@ static enum err check_replacement(const struct prune *p, size_t chosen, const st
     (void)repository_files(p->repository, &files);
     counts = xcalloc(files + 1, sizeof *counts);
     for (size_t i = chosen; i-- > 0;) {
-        if (!same_series(p->catalog, &backups[i], &backups[chosen]))
+        if (!catalog_same_series(p->catalog, &backups[i], &backups[chosen]))
             continue;
         if (p->chosen[i])
             break;

@@ -113,7 +113,7 @@ void originals_warn(const struct catalog *c, const struct catalog_backup *latest
     const struct catalog_backup *later = latest;
 
     for (const struct catalog_backup *b = latest; b-- > c->backups;) {
-        if (b->damage != NULL || b->superseded || b->owner != latest->owner || b->partial != latest->partial)
+        if (b->damage != NULL || !catalog_same_series(c, b, latest))
             continue;
         if (c->histories[b->histories[0]].last_run == NULL && originals_may_be_copy(c, b, later))
             fprintf(stderr,
