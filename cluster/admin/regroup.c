@@ -2,7 +2,8 @@
  * regroup.c - two lists in turn: the first adds the new nodes and drops the dead ones that leave, and the second drops the others.
  *
  * The master gets each list last, so until then nothing has changed for the group. Any node may have missed a change, even the master. So
- * a change keeps every node that the master or most running nodes of the active region list, and ignores the lists of nodes that it adds.
+ * a change keeps every running member, and every node that the master or most running nodes of the active region list. It ignores the
+ * lists of nodes that it adds.
  */
 #include "cluster/admin/regroup.h"
 
@@ -121,6 +122,12 @@ static bool is_added(const struct change *c, size_t index)
     return false;
 }
 
+static bool is_running_member(const struct change *c, const struct census_node *n)
+{
+    return n->is_member && n->answered && n->row.id[0] != '\0' &&
+           info_text_lists(info_text_field(census_info(c->master), "sync_witness_ids"), n->row.id);
+}
+
 static enum err add_entry(struct change *c, size_t index, const struct answer *usual, const struct answer *of_master)
 {
     const struct census_node *n = &c->census->nodes[index];
@@ -133,6 +140,10 @@ static enum err add_entry(struct change *c, size_t index, const struct answer *u
     for (size_t i = 0; i < c->wanted->leaving_count; i++)
         entry.leaves |= !entry.joins && census_node_is_at(n, &c->wanted->leaving[i]);
     entry.is_listed = entry.joins || lists(setting_of(settings, "group-nodes"), n);
+    if (!entry.is_listed && !entry.leaves && is_running_member(c, n)) {
+        entry.is_listed = true;
+        entry.is_witness = n->row.is_witness;
+    }
     if (!entry.is_listed && !entry.leaves && n->answered && n->row.is_standby)
         return err_set(ERR_INVALID, "only some nodes have the standby node %s in their group-nodes: name it in add, or remove it first",
                        ADDRESS_OF(n));

@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { FILE_NAME_BYTES = 32, FILE_BYTES_MAX = 64 << 20 };
+enum { FILE_NAME_BYTES = 17, FILE_BYTES_MAX = 64 << 20 };
 
 /* ---- Two owners that have become one ---- */
 
@@ -88,59 +88,10 @@ static enum err record_extend(const struct catalog *c, size_t owner, const char 
     return e;
 }
 
-static const char *marker_name(const char *name, char out[FILE_NAME_BYTES])
+enum err prune_guard_record(const struct catalog *c, size_t owner, const char *name)
 {
-    snprintf(out, FILE_NAME_BYTES, "deleting-%016" PRIx64, hash_sum(slice_str(name)));
-    return out;
-}
-
-static enum err has_marker(const struct catalog *c, const char *name, bool *out)
-{
-    char file[FILE_NAME_BYTES];
-    const enum err e = atomic_file_size(c->stored.bare, c->stored.path, marker_name(name, file), &(uint64_t){0});
-
-    *out = e == OK;
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
-static enum err marker_create(const struct catalog *c, size_t owner, const char *name)
-{
-    char file[FILE_NAME_BYTES];
-
-    (void)owner;
-    return atomic_file_write(c->stored.bare, c->stored.path, marker_name(name, file), (struct slice){0});
-}
-
-/* Writes the record, which replaces the marker of this run or of an interrupted one. */
-static enum err record_complete(const struct catalog *c, size_t owner, const char *name)
-{
-    char file[FILE_NAME_BYTES], path[VFS_PATH_MAX];
-    bool is_marked;
-
     TRY(record_extend(c, owner, name));
-    TRY(has_marker(c, name, &is_marked));
-    vfs_path(path, c->stored.path, marker_name(name, file));
-    return is_marked ? c->stored.bare->unlink(c->stored.bare->context, path) : OK;
-}
-
-static enum err for_both_names(const struct catalog *c, size_t owner, const char *name,
-                               enum err (*step)(const struct catalog *c, size_t owner, const char *name))
-{
-    TRY(step(c, owner, name));
-    return strcmp(name, c->owners[owner].id) != 0 ? step(c, owner, c->owners[owner].id) : OK;
-}
-
-enum err prune_guard_begin(const struct catalog *c, size_t owner, const char *name, bool *is_pending)
-{
-    const enum err e = for_both_names(c, owner, name, record_complete);
-
-    *is_pending = e == ERR_NO_SPACE;
-    return *is_pending ? for_both_names(c, owner, name, marker_create) : e;
-}
-
-enum err prune_guard_finish(const struct catalog *c, size_t owner, const char *name)
-{
-    return for_both_names(c, owner, name, record_complete);
+    return record_extend(c, owner, c->owners[owner].id);
 }
 
 /* ---- The only backup of a successor ---- */
@@ -165,14 +116,8 @@ enum err prune_guard_check(const struct catalog *c, size_t owner, const char *na
 {
     const size_t merged = merged_history(c, owner, name), dependent = dependent_of(c, owner);
     char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
-    bool has_stayed, was_interrupted;
+    bool has_stayed;
 
-    TRY(has_marker(c, name, &was_interrupted));
-    if (was_interrupted)
-        return err_set(ERR_INVALID,
-                       "a deletion of the owner %.100s was interrupted on a full disk, so that name may have passed to another owner. It "
-                       "now means %s. Nothing was deleted: add --force to delete this one",
-                       name, owners_describe(c, owner, text));
     TRY(has_stayed_before(c, owner, name, &has_stayed));
     if (has_stayed)
         return err_set(ERR_INVALID,
