@@ -1,5 +1,5 @@
 /*
- * fuzz_snapshot.c - any bytes as the manifest or the settings of a backup, as the record of prune, and as a server's reply.
+ * fuzz_snapshot.c - any bytes as the manifest or the settings of a backup, as the record or the plan of prune, and as a server's reply.
  *
  * The sum over a manifest is made to fit, else nothing would get past it. What is read prints to a text that is read the same.
  */
@@ -8,6 +8,7 @@
 #include "base/net/answer.h"
 #include "tools/snapshot/client/group_info.h"
 #include "persistence/timeline/manifest.h"
+#include "tools/snapshot/maintain/prune_plan.h"
 #include "tools/snapshot/repository/pruned.h"
 #include "persistence/timeline/settings.h"
 
@@ -56,6 +57,14 @@ static void pruned(struct slice lines)
     buf_free(&text);
 }
 
+static void plan(struct slice text)
+{
+    char run[ARCHIVE_NAME_BYTES + 1];
+
+    while (prune_plan_next_run(&text, run))
+        check(strlen(run) == ARCHIVE_NAME_BYTES && strpbrk(run, "./") == NULL);
+}
+
 static enum err more(void *context, struct buf *in)
 {
     struct slice *rest = context;
@@ -77,6 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size > 0 && data[0] == 'c') {
         manifest(rest);
         pruned(rest);
+        plan(rest);
         return 0;
     }
     (void)settings_parse(rest);

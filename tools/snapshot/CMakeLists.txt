@@ -64,6 +64,7 @@ add_executable(cairn-snapshot
     maintain/look.c
     maintain/prune.c
     maintain/prune_guard.c
+    maintain/prune_plan.c
     maintain/remote.c
     maintain/search.c
     cairn_snapshot.c

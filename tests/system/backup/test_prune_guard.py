@@ -1,16 +1,18 @@
 """prune --all does not delete more than the operator meant."""
 import os
 import shutil
+import subprocess
 from pathlib import Path
 
 from harness.copies import keys_by_owner, split_server
 from harness.disk import fill_disk, own_disk
+from harness.failing_call import FailingCall
 from harness.pushing import folder_and_bucket
 from harness.restoring import owners, refusal_of_latest, restored_keys
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
-from harness.server import Server, free_port, must
-from harness.snapshots import Encrypted, Repository, archived, archiving
+from harness.server import Server, free_port, must, temporary_folder
+from harness.snapshots import TOOL, Encrypted, Repository, archived, archiving
 
 
 def expect_no_second_deletion(repository: Repository, original: str, reason: str = "deleted already") -> None:
@@ -58,6 +60,41 @@ def repeated_on_full_disk() -> None:
             Path(disk, "filler").unlink()
             expect_no_second_deletion(repository, original, "deleted already" if frees_space else "was interrupted")
             equal(list(Path(repository.path).glob("deleting-*")), [])
+
+
+def kill_each_call(has_other_owner: bool) -> None:
+    calls, repository = FailingCall("kill"), Repository()
+    repository.path, repository.environment = f"{calls.folder}/backups", calls.env
+    with Server(**archiving(repository)) as old:
+        repository.backup(old)
+        name = f"--owner={owners(repository)[0]['id']}"
+        must(old.restart(), "SET", "old", 1)
+        old.stop()
+    if has_other_owner:
+        with repository.restore("latest", **archiving(repository)) as restored:
+            repository.backup(restored)
+            must(restored, "SET", "restored", 1)
+            restored.stop()
+    complete = shutil.copytree(repository.path, f"{temporary_folder()}/backups")
+    subprocess.run([TOOL, "prune", "--all", name, complete], check=True, capture_output=True)
+
+    def data_files(folder: str) -> list[str]:
+        return sorted(str(path.relative_to(folder)) for path in Path(folder).glob("*/**/*") if path.is_file() and path.suffix != ".tmp")
+
+    def work() -> None:
+        with calls.failing():
+            repository.start("prune", "--all", name).communicate(timeout=60)
+        repository.start("prune", "--all", name).communicate(timeout=60)  # it is refused if the first one got to the end
+        equal(data_files(repository.path), data_files(complete))
+        equal(list(Path(repository.path).glob("deleting-*")), [])
+
+    calls.sweep(work, 7)
+
+
+@test("prune --all that is killed at any point deletes exactly that owner when it is repeated")
+def interrupted_deletion() -> None:
+    for has_other_owner in (True, False):
+        kill_each_call(has_other_owner)
 
 
 @test("prune --all deletes each new server at one address")

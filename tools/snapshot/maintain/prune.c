@@ -13,6 +13,7 @@
 #include "persistence/timeline/sources.h"
 #include "persistence/timeline/stale.h"
 #include "tools/snapshot/maintain/prune_guard.h"
+#include "tools/snapshot/maintain/prune_plan.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
 #include "tools/snapshot/repository/repository.h"
@@ -44,8 +45,14 @@ struct prune {
     char (*used)[MANIFEST_ID_BYTES + 1]; /* ids of files that are named by what stays; sorted */
     size_t used_count, used_room;
     struct pruned record;
+    struct prune_plan plan; /* of an interrupted --all with the same name */
     uint64_t files, bytes;
 };
+
+static bool is_resumed(const struct prune *p)
+{
+    return p->plan.text.size > 0;
+}
 
 /* ---- Which ---- */
 
@@ -219,7 +226,9 @@ static void choose(struct prune *p)
     const struct catalog *c = p->catalog;
 
     for (size_t i = 0; i < c->backup_count; i++)
-        if (p->only != CATALOG_NONE && c->backups[i].owner != p->only)
+        if (is_resumed(p))
+            p->stays[i] = !prune_plan_has_backup(&p->plan, c->backups[i].name);
+        else if (p->only != CATALOG_NONE && c->backups[i].owner != p->only)
             p->stays[i] = true;
         else if (next_in_series(c, &c->backups[i]) == NULL)
             choose_in_series(p, i);
@@ -270,9 +279,13 @@ static enum err sweep_log(struct prune *p)
 {
     struct archived_pruned log = {.stays = p->stays, .chosen = p->chosen, .needs_base = p->needs_base, .only = p->only, .all = delete_all,
                                   .dry_run = dry_run, .record = &p->record};
+    char run[ARCHIVE_NAME_BYTES + 1];
 
     log.repository = p->repository;
-    TRY(archived_prune(p->catalog, &log));
+    if (!is_resumed(p))
+        TRY(archived_prune(p->catalog, &log));
+    for (struct slice rest = buf_slice(&p->plan.text); prune_plan_next_run(&rest, run);)
+        TRY(archived_remove(p->catalog, run, &log));
     p->files += log.files;
     p->bytes += log.bytes;
     return OK;
@@ -371,7 +384,7 @@ static enum err decide(struct prune *p)
     TRY(catalog_check_whole(c));
     TRY(listing_confirm(p));
     (void)repository_files(p->repository, &files);
-    if (c->backup_count == 0 && files > 0)
+    if (c->backup_count == 0 && files > 0 && !prune_plan_keeps_no_backup(&p->plan))
         return err_set(ERR_NOT_FOUND, "the repository has files but lists no backup: take a backup first");
     choose(p);
     memcpy(p->chosen, p->stays, c->backup_count * sizeof *p->chosen);
@@ -410,18 +423,47 @@ static const struct until *pruned_until(void)
     return delete_all ? &everything : &backups;
 }
 
+static enum err choose_owner(struct prune *p)
+{
+    const struct catalog *c = p->catalog;
+    char text[OWNERS_TEXT_MAX];
+    enum err e;
+
+    if (delete_all)
+        TRY(prune_plan_read(c, owner_name, &p->plan));
+    if (is_resumed(p)) {
+        printf("continuing the interrupted deletion of %s\n", owner_name);
+        return OK;
+    }
+    if (owner_name != NULL)
+        TRY(owners_find(c, owner_name, &p->only));
+    if (p->plan.exists && !force)
+        return err_set(ERR_INVALID,
+                       "a deletion of the owner %.100s was interrupted on a full disk, so that name may have passed to another owner. It "
+                       "now means %s. Nothing was deleted: add --force to delete this one",
+                       owner_name, owners_describe(c, p->only, text));
+    if (delete_all && !force)
+        TRY(prune_guard_check(c, p->only, owner_name));
+    e = originals_check(c, p->only, pruned_until());
+    return e == OK ? OK : err_context(e, "nothing was deleted");
+}
+
+static enum err begin_deletion(const struct prune *p)
+{
+    const enum err e = is_resumed(p) ? OK : prune_guard_begin(p->catalog, p->only, owner_name);
+
+    if (e == OK || (force && e == ERR_NO_SPACE))
+        return OK;
+    return err_context(e, "nothing was deleted, because the deletion cannot be recorded%s",
+                       e == ERR_NO_SPACE ? " (free some space, or add --force)" : "");
+}
+
 static enum err prune_all(struct prune *p)
 {
     const struct catalog *c = p->catalog;
-    bool is_record_pending = false;
     enum err e;
 
-    if (owner_name != NULL)
-        TRY(owners_find(c, owner_name, &p->only));
-    if (owner_name != NULL && delete_all && !force)
-        TRY(prune_guard_check(c, p->only, owner_name));
-    if ((e = originals_check(c, p->only, pruned_until())) != OK)
-        return err_context(e, "nothing was deleted");
+    TRY(choose_owner(p));
     p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
     p->is_last_of_original = xcalloc(c->backup_count + 1, sizeof *p->is_last_of_original);
     p->chosen = xcalloc(c->backup_count + 1, sizeof *p->chosen);
@@ -430,10 +472,8 @@ static enum err prune_all(struct prune *p)
     if (e != OK)
         return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");
     TRY(record_backups(p));
-    if (delete_all && !dry_run && (e = prune_guard_begin(c, p->only, owner_name, &is_record_pending)) != OK &&
-        !(force && e == ERR_NO_SPACE))
-        return err_context(e, "nothing was deleted, because the deletion cannot be recorded%s",
-                           e == ERR_NO_SPACE ? " (free some space, or add --force)" : "");
+    if (delete_all && !dry_run)
+        TRY(begin_deletion(p));
     for (size_t i = 0; i < c->backup_count; i++) {
         printf("%s %s of %s%s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
                c->owners[c->backups[i].owner].id,
@@ -443,8 +483,8 @@ static enum err prune_all(struct prune *p)
     }
     TRY(sweep(p));
     TRY(sweep_log(p));
-    if (is_record_pending) /* only the deletion has made room */
-        TRY(prune_guard_finish(c, p->only, owner_name));
+    if (delete_all && !dry_run)
+        TRY(is_resumed(p) ? prune_plan_remove(c, owner_name) : prune_guard_finish(c, p->only, owner_name));
     return pruned_save(&p->record);
 }
 
@@ -472,6 +512,7 @@ static enum err prune(const char **words, size_t count)
         e = uploads_prune(p.repository, dry_run);
     catalog_free(p.catalog);
     pruned_fini(&p.record);
+    buf_free(&p.plan.text);
     free(p.stays);
     free(p.is_last_of_original);
     free(p.chosen);

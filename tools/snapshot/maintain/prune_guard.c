@@ -6,12 +6,18 @@
 #include "base/hash.h"
 #include "persistence/atomic_file.h"
 #include "tools/snapshot/common/progress.h"
+#include "tools/snapshot/maintain/prune_plan.h"
 #include "tools/snapshot/timeline/owner_names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 enum { FILE_NAME_BYTES = 17, FILE_BYTES_MAX = 64 << 20 };
+
+static bool is_id_of(const struct catalog *c, size_t owner, const char *name)
+{
+    return strcmp(name, c->owners[owner].id) == 0;
+}
 
 /* ---- Two owners that have become one ---- */
 
@@ -30,7 +36,7 @@ static bool is_on_main_line(const struct catalog *c, size_t history)
 /* A history that may have been an owner of its own when the operator chose the name; CATALOG_NONE: there is none. */
 static size_t merged_history(const struct catalog *c, size_t owner, const char *name)
 {
-    for (size_t i = 0; i < c->history_count && strcmp(c->owners[owner].id, name) != 0; i++)
+    for (size_t i = 0; i < c->history_count && !is_id_of(c, owner, name); i++)
         if (c->histories[i].owner == owner && strncmp(c->histories[i].replid, name, strlen(name)) == 0 && !is_on_main_line(c, i))
             return i;
     return c->owners[owner].overlapping;
@@ -88,10 +94,29 @@ static enum err record_extend(const struct catalog *c, size_t owner, const char 
     return e;
 }
 
-enum err prune_guard_record(const struct catalog *c, size_t owner, const char *name)
+static enum err record_deletion(const struct catalog *c, size_t owner, const char *name)
 {
     TRY(record_extend(c, owner, name));
-    return record_extend(c, owner, c->owners[owner].id);
+    return is_id_of(c, owner, name) ? OK : record_extend(c, owner, c->owners[owner].id);
+}
+
+enum err prune_guard_begin(const struct catalog *c, size_t owner, const char *name)
+{
+    enum err e = record_deletion(c, owner, name);
+
+    if (e == OK)
+        e = prune_plan_write(c, owner, name);
+    if (e != ERR_NO_SPACE)
+        return e;
+    TRY(prune_plan_write(c, CATALOG_NONE, name));
+    return is_id_of(c, owner, name) ? OK : prune_plan_write(c, CATALOG_NONE, c->owners[owner].id);
+}
+
+enum err prune_guard_finish(const struct catalog *c, size_t owner, const char *name)
+{
+    TRY(record_deletion(c, owner, name));
+    TRY(prune_plan_remove(c, name));
+    return is_id_of(c, owner, name) ? OK : prune_plan_remove(c, c->owners[owner].id);
 }
 
 /* ---- The only backup of a successor ---- */

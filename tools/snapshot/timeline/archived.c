@@ -126,6 +126,16 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
     return part_remove(c, path, "/" HISTORY_FILE);
 }
 
+enum err archived_remove(const struct catalog *c, const char *run, struct archived_pruned *io)
+{
+    char path[VFS_PATH_MAX];
+    enum err e;
+
+    vfs_path(path, c->log_dir, run);
+    e = run_remove(c, path, io);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 /* The last segment stays: it shows where the run goes on. */
 static enum err run_shorten(const struct catalog *c, const char *path, msec_t before_ms, lsn_t needed, struct archived_pruned *io)
 {

@@ -26,4 +26,7 @@ struct archived_pruned {
 };
 enum err archived_prune(const struct catalog *c, struct archived_pruned *io) WARN_UNUSED;
 
+/* Deletes what is left of the run with that name. It need not be in the catalog any more. */
+enum err archived_remove(const struct catalog *c, const char *run, struct archived_pruned *io) WARN_UNUSED;
+
 #endif
