@@ -7,6 +7,7 @@
 #include "cluster/failover/manual.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
+#include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/inherit.h"
 #include "cluster/placement/spread.h"
@@ -19,6 +20,8 @@ void role_follow(struct cluster *c, struct node *master)
     const bool stays_in_shard = node_same_shard(master, c->myself);
 
     check(master != c->myself && c->replication);
+    if (node_is_master(c->myself) && stays_in_shard && !sync_is_active(c)) /* its imports end, and become deletions that are kept below */
+        arrival_abandon_all(c);
     sync_role_on_follow(c, master);
     c->failover->changed_shard |= !stays_in_shard;
     if (!stays_in_shard && c->failover->lost_since != 0) {
