@@ -154,6 +154,8 @@ RUNS = [
     Run("a replica that takes over deletes the keys of a lost slot that came with a full sync", "--regions --seed 700626"),
     Run("a former master that takes over again deletes the keys of a slot that its successor has lost", "--regions --seed 700248"),
     Run("a TAKEOVER does not take back a moved slot whose keys were being deleted", "--regions --seed 929"),
+    Run("a former master that takes over again deletes the keys of its interrupted import", "--regions --seed 3228"),
+    Run("a standby copy that lacks a moving slot is fetched again although the clocks differ", "--regions --seed 3660"),
     Run("a target whose FINISH is late does not claim slots that the source has taken back", "--moving --seed 1931"),
     Run("a replaced master that has just started claims no slot", "--moving --seed 5615"),
     Run("a source that takes its target's epoch for another import does not take the slots back", "--moving --seed 486193175"),
