@@ -21,7 +21,6 @@
 #include "engine/key/row.h"
 #include "engine/set/cache/hints.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/txn/commit.h"
 #include "engine/set/txn/incomplete.h"
 
 enum {
@@ -51,7 +50,6 @@ static msec_t expire_fields(struct txn *t, struct obj *o, msec_t now_ms)
         log_event(LOG_WARNING, "keeper: cannot remove expired hash fields: %s", err_text());
         next = now_ms + OBJ_FIELDS_RETRY_MS;
     }
-    txn_note_expired_fields(t);
     if ((o->state & STATE_TOMB) == 0) { /* what was in the way of it may have gone without being noticed */
         struct obj_big big = obj_big_get(o);
 

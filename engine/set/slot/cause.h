@@ -6,8 +6,8 @@
  * (1) A mark holds for the effects that follow it in its frame. Each frame begins with CAUSE_CLIENT, so a reader can begin at any frame.
  * (2) Marks are part of the replication stream, so the logs of replicas have them too. Redis and older versions ignore them.
  * (3) An expiry is logged as DEL too. So a single server that archives ends a frame with the mark of CAUSE_CLIENT if it deletes a key
- *     before its expiry time. Likewise, it ends a frame that removes expired hash fields in the background with that of CAUSE_EXPIRY.
- *     The repository needs both to see whether clients have used an old master (persistence/timeline/owners.c).
+ *     before its expiry time. Likewise, it ends a frame that only removes what has expired with that of CAUSE_EXPIRY, if that includes
+ *     hash fields. The repository needs both to see whether clients have used an old master (persistence/timeline/owners.c).
  */
 #ifndef CAIRN_ENGINE_SET_SLOT_CAUSE_H
 #define CAIRN_ENGINE_SET_SLOT_CAUSE_H

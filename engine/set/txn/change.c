@@ -11,6 +11,7 @@
 #include "engine/set/object/grow.h"
 #include "engine/set/slot/garbage.h"
 #include "engine/set/txn/bounds.h"
+#include "engine/set/txn/commit.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/writer/transfer.h"
 
@@ -159,6 +160,7 @@ void txn_delete(struct txn *t, struct obj *o)
 {
     struct touched *entry = touch(t, o);
     const bool is_early = o->expire_ms != 0 && o->expire_ms > txn_now(t);
+    const bool is_among_expiries = o->expire_ms != 0 && !is_early && txn_has_only_expiries(t);
 
     check(!(o->state & STATE_TOMB));
     if (o->expire_ms == 0 || is_early) /* SWAPDB may have brought a key that its watcher never saw */
@@ -168,6 +170,8 @@ void txn_delete(struct txn *t, struct obj *o)
     obj_make_tomb(&entry->space->slots[o->slot], o);
     TXN_EFFECT(t, o, SLICE_LITERAL("DEL"), obj_key(o));
     t->effects.deletes_early |= is_early;
+    if (is_among_expiries)
+        t->effects.expiries_end = t->effects.count;
 }
 
 void txn_reset_value(struct txn *t, struct obj *o, enum obj_type type)

@@ -42,9 +42,15 @@ void txn_set_cause(struct txn *t, enum cause cause)
     t->effects.cause = cause;
 }
 
+bool txn_has_only_expiries(const struct txn *t)
+{
+    return t->effects.count == t->lane.frame_effects || t->effects.count == t->effects.expiries_end;
+}
+
 void txn_note_expired_fields(struct txn *t)
 {
     t->effects.expires_fields = true;
+    t->effects.expiries_end = t->effects.count;
 }
 
 void set_mark_deletions(struct set *s, bool on)
@@ -70,6 +76,7 @@ static void text_begin(struct txn *t, unsigned db)
         t->effects.text.size = MULTI_BYTES;
         t->effects.marked_cause = CAUSE_CLIENT;
         t->effects.deletes_early = t->effects.expires_fields = false;
+        t->effects.expiries_end = 0;
     } else if (t->effects.list[t->effects.count - 1].db != db) {
         char digits[8];
         int n = snprintf(digits, sizeof digits, "%u", db % 100000);
@@ -180,9 +187,10 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
 static bool mark_deletion(struct txn *t)
 {
     const uint16_t db = t->effects.list[t->effects.count - 1].db;
-    const struct slice mark = cause_mark(t->effects.expires_fields ? CAUSE_EXPIRY : CAUSE_CLIENT);
+    const bool is_expiry = t->effects.expires_fields && txn_has_only_expiries(t);
+    const struct slice mark = cause_mark(is_expiry ? CAUSE_EXPIRY : CAUSE_CLIENT);
 
-    if (!(t->effects.deletes_early || t->effects.expires_fields) || t->options.follow ||
+    if (!(t->effects.deletes_early || is_expiry) || t->options.follow ||
         !atomic_load_explicit(&t->set->modes.marks_deletions, memory_order_relaxed))
         return false;
     buf_append_slice(&t->effects.text, mark);

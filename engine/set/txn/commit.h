@@ -12,7 +12,10 @@ struct txn;
 /* Holds for the effects until txn_command_end. If there are none, nothing is logged. */
 void txn_set_cause(struct txn *t, enum cause cause);
 
-/* For a transaction that changes nothing but what has expired: call this after it has removed fields of a hash. */
+/* Whether all effects of the frame so far are expiries of keys or hash fields. */
+bool txn_has_only_expiries(const struct txn *t);
+
+/* The frame has removed expired fields of a hash, and all its effects so far are expiries. */
 void txn_note_expired_fields(struct txn *t);
 
 /* Whether the log tells a client's deletion from an expiry (rule 3 of cause.h). */

@@ -80,6 +80,7 @@ struct txn_effects {
     enum cause cause, marked_cause; /* of the running command; of the last effect */
     bool deletes_early;             /* the frame deletes a key before its expiry time */
     bool expires_fields;            /* txn_note_expired_fields */
+    size_t expiries_end;            /* the frame's effects before this one are all expiries */
 };
 
 /* What it has done to objects and counts (change.c). */

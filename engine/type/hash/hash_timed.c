@@ -8,6 +8,7 @@
 #include <sys/random.h>
 
 #include "base/check.h"
+#include "engine/set/txn/commit.h"
 #include "engine/set/txn/work_budget.h"
 #include "engine/type/common/effect_run.h"
 #include "engine/type/common/element_walk.h"
@@ -184,6 +185,7 @@ enum err hash_field_expire(struct txn *t, struct obj *o, struct slice field, mse
 static enum err remove_expired(struct txn *t, struct obj *o, struct slice names)
 {
     struct packed p = packed_begin(names);
+    const bool follows_expiries = txn_has_only_expiries(t);
     struct effect_run run;
     enum err e = OK;
 
@@ -198,6 +200,8 @@ static enum err remove_expired(struct txn *t, struct obj *o, struct slice names)
     effect_run_end(&run);
     if (e == OK && obj_count(o) == 0)
         txn_delete(t, o);
+    if (follows_expiries)
+        txn_note_expired_fields(t);
     txn_event(t, obj_key(o), EVENT_HASH, "hexpired");
     return e;
 }

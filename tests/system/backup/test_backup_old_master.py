@@ -103,9 +103,9 @@ def stray_write_after_reboot() -> None:
 
 def outlive(repository: Repository, stray: Sequence[str] = ()) -> str:
     """The old master comes back for a moment, and keys and fields expire on it. Returns the option that named its owner before."""
-    with Clock() as clock, pair(repository, env=clock.env) as (old, new):
+    with Clock() as clock, pair(repository, env=clock.env, enable_debug_command="yes") as (old, new):
         production = id_option(repository)
-        for key in ("session", "unread"):
+        for key in ("session", "{fields}unread"):
             must(old, "SET", key, 1, "EX", 100)
         must(old, "HSET", "fields", "first", 1, "last", 1)
         must(old, "HEXPIRE", "fields", 100, "FIELDS", 2, "first", "last")
@@ -115,12 +115,14 @@ def outlive(repository: Repository, stray: Sequence[str] = ()) -> str:
         old.start()
         if stray:
             must(old, *stray)
+        must(old, "DEBUG", "SET-ACTIVE-EXPIRE", 0)
         clock.set(101)
-        equal(must(old, "EXISTS", "session"), 0)
+        equal([must(old, "EXISTS", "session"), must(old, "HDEL", "fields", "first")], [0, 0])
+        must(old, "DEBUG", "SET-ACTIVE-EXPIRE", 1)
         wait_until(lambda: must(old, "DBSIZE") == 1, 60, "the others have expired in the background")
         old.stop()
         clock.set(1000)
-        must(new, "DEL", "session", "unread", "fields")
+        must(new, "DEL", "session", "{fields}unread", "fields")
         new.stop()
     return production
 
