@@ -222,13 +222,17 @@ static bool add_witness(struct cluster *c, struct sync_record *record)
 /* A master may have missed the addition of a node. Its list overrules the others only if it was set during this term. */
 static bool is_kept_by_others(const struct cluster *c, const struct sync_record *record, const struct node *n)
 {
-    unsigned count = 0;
+    unsigned answering = 0, listing = 0;
 
     if (c->group->list_term == record->term || contact_is_listed(c, n))
         return false;
-    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count; k++)
-        count += k->state == CONTACT_ANSWERS && sync_record_has_witness(record, k->id) && contact_is_listed_by(&k->hello, n);
-    return 2 * count > record->witness_count;
+    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count; k++) {
+        if (k->state != CONTACT_ANSWERS || !sync_record_has_witness(record, k->id))
+            continue;
+        answering++;
+        listing += contact_is_listed_by(&k->hello, n);
+    }
+    return 2 * listing > answering;
 }
 
 /* A witness goes only when its replacement is in, or the list is shorter. So a list with wrong addresses removes nobody. */

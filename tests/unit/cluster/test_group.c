@@ -350,6 +350,21 @@ START_TEST(list__that_is_older_than_the_masters_term_removes_no_node_that_the_ot
 }
 END_TEST
 
+START_TEST(list__that_is_old_removes_no_node_that_the_survivors_of_a_failover_list)
+{
+    start("abc");
+    net_set_list(&net, "acd", "a:1 b:1 c:1 d:1", "d:1");
+    net.hosts[C].options.config.replica_no_failover = true;
+    net_kill(&net, "c");
+    start("cd");
+    ck_assert_uint_eq(net.hosts[A].view.record.witness_count, 4);
+    net_kill(&net, "a");
+    net_run(&net, SETTLE_MS);
+    ck_assert(net.hosts[B].view.leading);
+    ck_assert_uint_eq(net.hosts[B].view.record.witness_count, 4);
+}
+END_TEST
+
 START_TEST(list__that_makes_a_data_node_a_witness_takes_effect_when_it_is_emptied)
 {
     start("abc");
@@ -427,6 +442,7 @@ int main(void)
     tcase_add_test(tests, list__with_new_names_for_the_same_nodes_changes_no_record_and_survives_a_restart);
     tcase_add_test(tests, list__with_wrong_addresses_removes_nobody);
     tcase_add_loop_test(tests, list__that_is_older_than_the_masters_term_removes_no_node_that_the_others_list, 0, 2);
+    tcase_add_test(tests, list__that_is_old_removes_no_node_that_the_survivors_of_a_failover_list);
     tcase_add_test(tests, list__without_the_master_makes_it_hand_over_and_leave);
     tcase_add_test(tests, list__that_makes_a_data_node_a_witness_takes_effect_when_it_is_emptied);
     tcase_add_loop_test(tests, copy__of_a_running_nodes_directory_joins_as_a_new_node, 0, 2);
