@@ -214,21 +214,41 @@ static void review_displacement(struct cluster *c)
     }
 }
 
+static bool may_move(const struct cluster *c)
+{
+    return !cluster_is_group(c) && c->replication && !c->region->pinned;
+}
+
+static bool follow_owner_in_shard(struct cluster *c)
+{
+    struct node *master = owner_in_shard(c, c->myself);
+
+    if (master == NULL || master == c->myself)
+        return false;
+    move(c, master, "it is the master of this node's shard");
+    return true;
+}
+
+/* As a master it would log the loss of its slots in this step, and so give up a copy that the standby may need. */
+void coverage_on_map(struct cluster *c)
+{
+    if (c->region->displaced && may_move(c))
+        (void)follow_owner_in_shard(c);
+}
+
 void coverage_tick(struct cluster *c)
 {
     struct region_state *r = c->region;
     const struct node *me = c->myself;
     struct node *master;
 
-    if (c->ticks % REVIEW_TICKS != 0 || cluster_is_group(c) || !c->replication || r->pinned)
+    if (c->ticks % REVIEW_TICKS != 0 || !may_move(c))
         return;
     review_displacement(c);
     if (!node_is_standby(me) && !r->displaced)
         return;
-    if ((r->displaced || me->master == NULL || !node_is_voter(me->master)) && (master = owner_in_shard(c, me)) != NULL && master != me) {
-        move(c, master, "it is the master of this node's shard");
+    if ((r->displaced || me->master == NULL || !node_is_voter(me->master)) && follow_owner_in_shard(c))
         return;
-    }
     master = c->assigned_count == SLOTS ? choose_master(c) : NULL;
     if (master == NULL) {
         r->move_at = 0;

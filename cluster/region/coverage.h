@@ -11,4 +11,7 @@ bool coverage_is_available(const struct cluster *c);
 
 void coverage_tick(struct cluster *c);
 
+/* The slot map has changed in this step. A displaced node follows the master of its shard as soon as it knows one. */
+void coverage_on_map(struct cluster *c);
+
 #endif

@@ -125,6 +125,8 @@ void region_run(struct cluster *c, enum cluster_event_type type)
     adoption_run(c);
     if (type == CLUSTER_EVENT_TICK || c->map_due)
         standby_review(c, type == CLUSTER_EVENT_START || type == CLUSTER_EVENT_CONFIG);
+    if (c->map_due)
+        coverage_on_map(c);
     if (type == CLUSTER_EVENT_TICK) {
         removal_tick(c);
         coverage_tick(c);

@@ -155,6 +155,7 @@ RUNS = [
     Run("a former master that takes over again deletes the keys of a slot that its successor has lost", "--regions --seed 700248"),
     Run("a TAKEOVER does not take back a moved slot whose keys were being deleted", "--regions --seed 929"),
     Run("a former master that takes over again deletes the keys of its interrupted import", "--regions --seed 3228"),
+    Run("a former master that learns of its successor by gossip keeps its copy", "--regions --seed 6748"),
     Run("a standby copy that lacks a moving slot is fetched again although the clocks differ", "--regions --seed 3660"),
     Run("a target whose FINISH is late does not claim slots that the source has taken back", "--moving --seed 1931"),
     Run("a replaced master that has just started claims no slot", "--moving --seed 5615"),
