@@ -206,6 +206,11 @@ bool cluster_slot_claimed(const struct cluster *c, slot_t slot)
     return bit_get(c->claimed, slot) && c->owner[slot] == c->myself;
 }
 
+const uint8_t *cluster_own_slots(const struct cluster *c)
+{
+    return node_is_master(c->myself) ? c->myself->slots : NULL;
+}
+
 bool cluster_slot_arriving(const struct cluster *c, slot_t slot)
 {
     return bit_get(c->ownership->arriving, slot);

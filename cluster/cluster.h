@@ -42,6 +42,9 @@ const char *cluster_my_id(const struct cluster *c);
 /* The master has answered, at the address of the last CLUSTER_REPLICATE, a PING that was sent after the probe was first reported. */
 bool cluster_probe_answered(const struct cluster *c);
 
+/* The bits of this master's slots, borrowed until the next step; NULL on a replica. */
+const uint8_t *cluster_own_slots(const struct cluster *c);
+
 /* Keys of an earlier ownership are still being dropped: nothing may be imported into the slot. */
 bool cluster_slot_dropping(const struct cluster *c, slot_t slot);
 /* Sets the bits of all slots that another shard owns and whose keys arrive here or are being dropped; false: there are none. */

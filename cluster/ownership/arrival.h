@@ -14,7 +14,7 @@ void arrival_begin(struct cluster *c, const slot_t *slots, size_t count);
 /* On a master: their keys are dropped, as those of lost slots. On a replica: its master says no more that they arrive. */
 void arrival_abandon(struct cluster *c, const slot_t *slots, size_t count);
 
-/* On a replica: its master is deleting the keys of these slots, so it no longer claims them, whatever the bus has said so far. */
+/* On a replica: its master has logged that it no longer claims these slots, whatever the bus has said so far. */
 void arrival_on_master_drop(struct cluster *c, const slot_t *slots, size_t count);
 
 /* On a replica, now and then: what its master has dropped, or has again (then it had dropped it). */

@@ -30,6 +30,7 @@
 #include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/isolation.h"
 #include "server/cluster/map_board.h"
+#include "server/cluster/slot_loss.h"
 #include "server/cluster/slot_ranges.h"
 #include "server/cluster/write_hold.h"
 #include "server/node/commit_gate.h"
@@ -109,6 +110,7 @@ static struct cluster_actions step_core(struct cluster_service *s, const struct 
         s->tls_first = event->config->tls_cluster;
     save_ledger(s, &todo);
     cluster_holdings_mark(s);
+    slot_loss_review(s);
     note_lease_on_recovery(s, &todo);
     cluster_obey(s, &todo);
     cluster_holdings_answer(s);
@@ -142,7 +144,7 @@ static void report_arriving(struct cluster_service *s)
     free(slots);
 }
 
-/* Likewise of slots whose keys its primary deletes. */
+/* Likewise of slots that its primary has given up. */
 static void report_dropping(struct cluster_service *s)
 {
     uint8_t bits[SLOTS / 8] = {0};

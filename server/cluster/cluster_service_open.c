@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -31,12 +30,11 @@
 #include "server/cluster/peer_watermarks.h"
 #include "server/cluster/route.h"
 #include "server/cluster/slot_drop.h"
+#include "server/cluster/slot_loss.h"
 #include "server/cluster/write_hold.h"
 #include "server/net/tls_settings.h"
-#include "server/node/commit_gate.h"
 #include "server/node/node.h"
 #include "server/replication/state/repl_ledger.h"
-#include "server/replication/state/repl_slot_marks.h"
 #include "server/snapshot/origin.h"
 
 enum { NODES_CONF_BYTES_MAX = 64 << 20 };
@@ -54,18 +52,6 @@ static void guard_exec(void *context, bool begin)
 static void on_dropped(void *context, slot_t slot)
 {
     cluster_service_step(context, &(struct cluster_event){.type = CLUSTER_EVENT_DROPPED, .slots = &slot, .slot_count = 1}, NULL, NULL);
-}
-
-/* The replicas of a synchronous shard learn it from the ledger. */
-static bool announce_drop(void *context, slot_t first, slot_t last)
-{
-    struct cluster_service *s = context;
-    char range[sizeof "16383-16383"];
-
-    if (s->repl == NULL || commit_gate_is_on(node_commit_gate(s->node)))
-        return true;
-    snprintf(range, sizeof range, "%u-%u", first % SLOTS, last % SLOTS);
-    return repl_tell_mark(s->repl, REPL_MARK_DROPPING, slice_str(range), true);
 }
 
 static bool is_replica(void *context)
@@ -263,7 +249,7 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
                                                         .journal = node_journal(s->node),
                                                         .dropped = on_dropped,
                                                         .forbidden = is_replica,
-                                                        .announce = announce_drop,
+                                                        .announce = slot_loss_announce_drop,
                                                         .context = s});
     s->hold = write_hold_new(s->node, cluster_service_on_held, s);
     /* In a group and in a copy, the core says what it waits for. */

@@ -31,3 +31,21 @@ bool slot_ranges_parse(struct slice text, uint8_t bits[SLOTS / 8])
     }
     return true;
 }
+
+void slot_ranges_print(const uint8_t bits[SLOTS / 8], char separator, struct buf *out)
+{
+    bool any = false;
+
+    for (unsigned s = 0; s < SLOTS; s++) {
+        unsigned first = s;
+
+        if ((bits[s / 8] >> s % 8 & 1) == 0)
+            continue;
+        while (s + 1 < SLOTS && (bits[(s + 1) / 8] >> (s + 1) % 8 & 1) != 0)
+            s++;
+        if (any)
+            buf_append_byte(out, (uint8_t)separator);
+        any = true;
+        buf_append_format(out, "%u-%u", first, s);
+    }
+}

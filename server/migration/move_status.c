@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "server/cluster/cluster_service.h"
+#include "server/cluster/slot_ranges.h"
 #include "server/migration/move_priv.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
@@ -18,27 +19,9 @@ const char *move_state_name(enum move_state state)
     return names[state];
 }
 
-static void ranges_of(const uint8_t *bits, char separator, struct buf *out)
-{
-    bool any = false;
-
-    for (unsigned s = 0; s < SLOTS; s++) {
-        unsigned first = s;
-
-        if ((bits[s / 8] >> s % 8 & 1) == 0)
-            continue;
-        while (s + 1 < SLOTS && (bits[(s + 1) / 8] >> (s + 1) % 8 & 1) != 0)
-            s++;
-        if (any)
-            buf_append_byte(out, (uint8_t)separator);
-        any = true;
-        buf_append_format(out, "%u-%u", first, s);
-    }
-}
-
 void move_ranges(const struct move *v, char separator, struct buf *out)
 {
-    ranges_of(v->bits, separator, out);
+    slot_ranges_print(v->bits, separator, out);
 }
 
 /* What came in vain is on its way out, and is nobody's until then: a replica that takes over must go on with it. */
@@ -73,7 +56,7 @@ static bool tell_arrivals(struct moves *m, bool always)
     pthread_mutex_unlock(&m->lock);
     if (told)
         return true;
-    ranges_of(bits, ',', &ranges);
+    slot_ranges_print(bits, ',', &ranges);
     told = repl_tell_mark(node_replication(m->node), REPL_MARK_ARRIVING, buf_slice(&ranges), true);
     buf_free(&ranges);
     pthread_mutex_lock(&m->lock);

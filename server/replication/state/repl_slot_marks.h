@@ -26,7 +26,7 @@ struct repl;
 enum repl_mark {
     REPL_MARK_ARRIVING, /* "0-5,7-7" or empty: keys arrive there by an atomic migration; said in front of them */
     REPL_MARK_OPEN,     /* slots that SETSLOT opened: cluster/ownership/inherit.h has the text */
-    REPL_MARK_DROPPING, /* "0-5": their keys are deleted next. This is an event: a replica collects these, and a full sync has none */
+    REPL_MARK_DROPPING, /* "0-5": slots that it has given up. This is an event: a replica collects these, and a full sync has none */
     REPL_MARKS,
 };
 /* needed: also if no replica listens now; one that comes back later finds it in the log. False: nothing was said. */

@@ -36,6 +36,25 @@ static void log_open_slots(struct server *s)
     cargo_append(s, &entry);
 }
 
+void async_mover_log_losses(struct server *s)
+{
+    const uint8_t *own = cluster_own_slots(server_core(s));
+    unsigned *logged = &s->p.cargo.logged_slots;
+
+    for (unsigned i = 0; i < s->scene->cargo.count && own != NULL; i++) {
+        const slot_t slot = s->scene->cargo.slots[i].number;
+
+        if (bit_get(own, slot)) {
+            *logged |= 1U << i;
+        } else if ((*logged >> i & 1) != 0 && may_write(s)) {
+            cargo_append(s, &(struct cargo_entry){.kind = ENTRY_DROP, .slot = slot});
+            *logged &= ~(1U << i);
+        }
+    }
+    if (own == NULL)
+        *logged = 0;
+}
+
 bool async_mover_receive(struct server *s, const struct cargo_entry *entry)
 {
     if (entry->kind == ENTRY_DROP)

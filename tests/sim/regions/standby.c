@@ -43,6 +43,8 @@ void standby_log_marks(struct server *s)
     struct standby_mark mark;
     struct holder_log log;
 
+    if (!s->scene->regions.is_synchronous)
+        async_mover_log_losses(s);
     if (!s->p.has_role || s->p.master != NOBODY)
         return;
     log = (struct holder_log){.last = holdings_in(s, &s->log), .is_paused = s->p.pause_end != 0, .unix_ms = server_clock(s)};

@@ -122,25 +122,32 @@ def _() -> None:
         equal(must(target, "GET", "{b}"), b"1")
 
 
-@test("a replica that only the stream has told of a move does not serve the emptied slot after a takeover")
-def _() -> None:
+def take_over_after_unheard_move(has_keys: bool) -> None:
     with Network(4) as net, Cluster(4, create=False, network=net, **OPTIONS) as cluster:
         source, target, other, replica = cluster.nodes
         net.cli("--cluster", "create", source.address, target.address, other.address, "--cluster-yes")
         net.cli("--cluster", "add-node", replica.address, source.address, "--cluster-slave", "--cluster-master-id", cluster.id_of(source))
         cluster.wait_ok()
-        must(source, "SET", "{b}", 1)
+        must(source, "SET", "{b}" if has_keys else "{3560}", 1)  # the second is in slot 0
         wait_caught_up(replica, source)
         for node in (source, target, other):
             net.cut_bus(replica, node)
         start(cluster, source, target, (SLOT, SLOT))
         equal(await_export(source), "success")
-        wait_until(lambda: must(replica, "DBSIZE") == 0, 30, "the deletion has reached the replica")
+        wait_until(lambda: ask(target, "SET", "{b}", 2) == "OK", 30, "the target accepts writes")
+        wait_until(lambda: must(replica, "CLUSTER", "COUNTKEYSINSLOT", SLOT) == 0, 30, "any deletion has reached the replica")
+        wait_caught_up(replica, source)
         must(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
         equal(cluster.table(replica)[cluster.id_of(replica)]["slots"], [f"0-{SLOT - 1}", f"{SLOT + 1}-{FIRST_SLOTS[1] - 1}"])
         for node in (source, target, other):
             net.cut_bus(replica, node, "del")
-        wait_until(lambda: ask(target, "GET", "{b}") == "1" and cluster.agree(), 30, "the target serves the slot")
+        wait_until(lambda: ask(target, "GET", "{b}") == "2" and cluster.agree(), 30, "the target serves the slot")
+
+
+@test("a replica that only the stream has told of a move does not take the slot back in a takeover, whether or not it had keys")
+def _() -> None:
+    for has_keys in (True, False):
+        take_over_after_unheard_move(has_keys)
 
 
 @test("a migration waits for a replica of the target that could take over but is not connected, and fails if it loses its link at the end")
