@@ -305,14 +305,10 @@ static void print_list(const struct change *c, bool only_witnesses, char out[LIS
                                      with_regions ? "/" : "", NET_ENDPOINT_TEXT(&e->listed));
 }
 
-static enum err send_list(const struct change *c, const struct census_node *n)
+static enum err set_list(const struct change *c, const struct census_node *n)
 {
     char nodes[LIST_SIZE], witnesses[LIST_SIZE];
 
-    if (!n->answered) {
-        admin_warn(c->admin, "%s does not answer and keeps its old group-nodes: run add for it when it is back", ADDRESS_OF(n));
-        return OK;
-    }
     print_list(c, false, nodes);
     print_list(c, true, witnesses);
     if (lists_standby(c)) /* a node that has started with an old file has its region, but not the directive that such a list needs */
@@ -320,6 +316,20 @@ static enum err send_list(const struct change *c, const struct census_node *n)
             c->admin, &n->endpoint,
             NET_WORDS("group-nodes", nodes, "group-witnesses", witnesses, "group-bootstrap", "no", "region", n->row.region));
     return provision_set(c->admin, &n->endpoint, NET_WORDS("group-nodes", nodes, "group-witnesses", witnesses, "group-bootstrap", "no"));
+}
+
+static enum err send_list(const struct change *c, const struct census_node *n)
+{
+    enum err e;
+
+    if (!n->answered) {
+        admin_warn(c->admin, "%s does not answer and keeps its old group-nodes: run add for it when it is back", ADDRESS_OF(n));
+        return OK;
+    }
+    e = set_list(c, n);
+    if (e != OK && e != ERR_INVALID && e != ERR_CLOSED) /* a master closes its clients when the list makes it follow a promoted region */
+        e = set_list(c, n);
+    return e;
 }
 
 static bool has_joined(const struct census *now, const struct census_node *n, struct slice voters)

@@ -332,6 +332,9 @@ static bool trusts_activation(struct cluster *c, const char *sender, const struc
 {
     struct authors authors = {0};
 
+    /* The witnesses of a group's record have vouched for the new generation. Its first master may have been replaced since. */
+    if (cluster_is_group(c) && c->sync->own != NULL && sync_region_is_ahead(c, &c->sync->own->record) && removal_is_member(c, sender))
+        return true;
     for (size_t i = 0; i < a->shard_count; i++)
         if (strcmp(a->shards[i].master, c->myself->id) != 0 || node_find(c, sender) != NULL) /* this node may have been reset since */
             count_author(c, a->shards[i].master, &authors);

@@ -324,6 +324,20 @@ START_TEST(old_list__stops_the_old_region_until_one_of_its_nodes_lists_the_stand
 }
 END_TEST
 
+START_TEST(activation__reaches_an_old_region_whose_new_list_lacks_the_promoted_master)
+{
+    promote_west();
+    net_wipe(&net, "e");
+    start("e");
+    if (_i == 1)
+        restart_without_standby("abc");
+    set_region("abc", "east");
+    net_set_list(&net, "abc", EAST WEST, "c:1 f:1");
+    start(_i == 1 ? "" : "abc");
+    assert_led_by(D, "abcdef");
+}
+END_TEST
+
 START_TEST(old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region)
 {
     start("abcdef");
@@ -386,6 +400,7 @@ int main(void)
     tcase_add_test(tests, activation__stops_an_old_region_that_is_no_longer_listed);
     tcase_add_test(tests, activation__does_not_let_a_master_lead_that_has_lost_its_data_since_it_was_chosen);
     tcase_add_test(tests, old_list__stops_the_old_region_until_one_of_its_nodes_lists_the_standby);
+    tcase_add_loop_test(tests, activation__reaches_an_old_region_whose_new_list_lacks_the_promoted_master, 0, 2);
     tcase_add_test(tests, old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region);
     tcase_add_test(tests, old_list__set_again_while_the_node_runs_removes_the_promoted_standby);
     tcase_add_loop_test(tests, edited_list__removes_a_standby_that_does_not_answer_after_the_start, 0, 2);
