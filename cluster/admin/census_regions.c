@@ -65,7 +65,9 @@ enum err census_require_current(const struct census *c)
 
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
         if (census_node_is_rival(n) && info_text_number(census_info(n), "region_generation") > generation)
-            return err_set(ERR_INVALID, "%s does not know yet that the region %s is active: name a node of that region, such as %s",
+            return err_set(ERR_INVALID,
+                           "%s does not know yet that the region %s is active: name a node of that region, such as %s. If its promotion "
+                           "was only a test, stop its nodes and run this command again",
                            NET_ENDPOINT_TEXT(&seed->endpoint), n->row.region, NET_ENDPOINT_TEXT(&n->endpoint));
         if (census_node_is_rival(n) && info_text_is(census_info(n), "region_standby_nodes", "0"))
             return err_set(ERR_INVALID, "%s is active in the region %s, which has removed %s: stop the removed node and empty it",

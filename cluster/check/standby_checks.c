@@ -39,13 +39,25 @@ static struct copies copies_of(const struct inspection *in, const struct inspect
 
 static void report_rival(struct inspection *in, const struct inspected *n)
 {
-    static const struct advice both = {FINDING_CRITICAL,
-                                       "Stop the nodes of the older region, or repair the link between the regions. See docs/regions.md."};
-    const struct slice seed = in->nodes[in->census->seed].info;
-    const bool is_newer = info_text_number(n->info, "region_generation") > info_text_number(seed, "region_generation");
+    static const struct advice both = {
+        FINDING_CRITICAL,
+        "If the promotion was a test, stop the promoted nodes, and then run `cairn-cluster remove --region`. "
+        "Otherwise stop the older region, and compare the cluster-secret, TLS and network of the two."};
+    static const struct advice waits = {FINDING_CRITICAL,
+                                        "To follow the promoted region, name the waiting nodes in `cairn-cluster add`. If the promotion "
+                                        "was a test, stop the promoted nodes, and restart the others."};
+    const struct inspected *seed = &in->nodes[in->census->seed];
+    const bool is_newer = info_text_number(n->info, "region_generation") > info_text_number(seed->info, "region_generation");
+    const struct inspected *older = is_newer ? seed : n;
+    const char *region = is_newer ? in->census->active_region : n->seen->row.region;
 
-    inspection_report(in, n, both, "Both regions are active. The region %s is the older one, and will lose the writes that it accepts.",
-                      is_newer ? in->census->active_region : n->seen->row.region);
+    if (info_text_is(older->info, "group_standby_unlisted", "1") && info_text_is(older->info, "group_state", "waiting"))
+        inspection_report(in, older, waits, "The region %s has stopped serving, because its unlisted standby has been promoted.", region);
+    else
+        inspection_report(in, n, both,
+                          "Both regions are active. The region %s is the older one. Unless it has removed the other, it will lose the "
+                          "writes that it accepts.",
+                          region);
 }
 
 void check_standby_nodes(struct inspection *in)
@@ -64,7 +76,7 @@ void check_standby_nodes(struct inspection *in)
 
         if (n->seen->answered && !census_node_is_in(n->seen, c->active_region) && !census_node_is_in(n->seen, c->standby_region))
             inspection_report(in, n, unnamed, "The node is neither in the region %s nor in %s.", c->active_region, c->standby_region);
-        if (info_text_is(n->info, "group_standby_unlisted", "1"))
+        if (info_text_is(n->info, "group_standby_unlisted", "1") && info_text_is(n->info, "group_state", "ok"))
             inspection_report(in, n, unlisted, "The node has started with a group-nodes that lacks the standby.");
         if (!row->is_standby)
             continue;

@@ -378,6 +378,11 @@ START_TEST(edited_list__removes_a_standby_that_does_not_answer_after_the_start)
     start("def");
     ck_assert(east_serves() && net.hosts[E].view.leading);
     ck_assert_str_eq(net_report(&net, A).waiting_for, "");
+    set_region("abc", "east");
+    net_set_list(&net, "abc", EAST WEST, "c:1 f:1");
+    net_run(&net, SETTLE_MS);
+    ck_assert(east_serves());
+    assert_contains(net_report(&net, A).waiting_for, "it was removed and has been promoted");
 }
 END_TEST
 
