@@ -196,7 +196,7 @@ static void explain_mistake(const struct cluster *c, const struct contact *k, st
 
     if (has_joined && !group_includes(c, &k->hello) && mismatch.kind != OBSTACLE_NAME)
         buf_append_format(out, "%s is in group-nodes, but it belongs to another group with the same name.", NAME(&k->address));
-    else if (has_joined && removal_has(c, k->id) && sync_region_is_ahead(c, &k->hello.record))
+    else if (has_joined && (removal_has(c, k->id) || removal_has_standby(c)) && sync_region_is_ahead(c, &k->hello.record))
         buf_append_format(out, "%s is in group-nodes, but it was removed and has been promoted. Stop it and empty its directory.",
                           NAME(&k->address));
     else if (has_joined && node_is_standby(c->myself) && contact_node(c, k) == membership_master(c) && mismatch.kind == OBSTACLE_LIST &&

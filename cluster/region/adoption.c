@@ -315,10 +315,18 @@ static bool must_defer(const struct cluster *c, const struct codec_header *h)
     return h->generation > 1 && (awaits_own_region(c) || adoption_needs_list(c, h->sender));
 }
 
+/* A node of this region has adopted a promotion only if it knew that a standby had been added again. */
+static bool is_of_removed_standby(const struct cluster *c, const char *sender)
+{
+    const struct node *n = node_find(c, sender);
+
+    return removal_has_standby(c) && (n == NULL || strcmp(n->region, c->myself->region) != 0);
+}
+
 /* If none of the authors was ever known here, the sender must vouch for them. */
 static bool has_authority(struct cluster *c, const char *sender, struct authors a, bool sender_vouches)
 {
-    if (!removal_has(c, sender) && (a.members > 0 || a.removed == 0))
+    if (!removal_has(c, sender) && !is_of_removed_standby(c, sender) && (a.members > 0 || a.removed == 0))
         return a.members > 0 || sender_vouches;
     if (c->now - c->region->warned_at >= WARN_EVERY_MS) {
         c->region->warned_at = c->now;

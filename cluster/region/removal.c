@@ -14,6 +14,7 @@
 #include "cluster/model/variables.h"
 
 #define PREFIX "removed-"
+#define WHOLE_STANDBY "ffffffffffffffffffffffffffffffffffffffff" /* in place of an ID */
 
 /* ---- The list, which is sorted by ID ---- */
 
@@ -105,6 +106,17 @@ bool removal_has(const struct cluster *c, const char *id)
     return entry != NULL && entry->version % 2 == 1;
 }
 
+void removal_add_standby(struct cluster *c)
+{
+    if (!region_has_bug(c, REGION_BUG_REMOVAL_FORGOTTEN))
+        set_removed(c, WHOLE_STANDBY, true);
+}
+
+bool removal_has_standby(const struct cluster *c)
+{
+    return removal_has(c, WHOLE_STANDBY);
+}
+
 bool removal_is_member(const struct cluster *c, const char *id)
 {
     return node_find(c, id) != NULL && !removal_has(c, id);
@@ -124,6 +136,8 @@ void removal_on_heard(struct cluster *c, const struct node *n)
 {
     if (removal_has(c, n->id) && was_added_again(c, n))
         set_removed(c, n->id, false);
+    if (removal_has_standby(c) && node_is_standby(n) && was_added_again(c, n))
+        set_removed(c, WHOLE_STANDBY, false);
 }
 
 /* What the old region has decided on its own is void. It gets the list of the active region instead. */

@@ -13,6 +13,13 @@ enum { REMOVALS_MAX = 4096 }; /* a further one displaces the oldest */
 /* Call this before a node leaves the table because it is no longer a member. */
 void removal_add(struct cluster *c, const struct node *n);
 
+/*
+ * A group has removed its last standby node. Until it hears a standby node in this generation, no promotion counts. That also covers nodes
+ * that it never knew, because they joined the standby behind a cut link.
+ */
+void removal_add_standby(struct cluster *c);
+bool removal_has_standby(const struct cluster *c);
+
 bool removal_has(const struct cluster *c, const char *id);
 
 /* Whether the node is in the table and has not been removed. */

@@ -386,6 +386,42 @@ START_TEST(edited_list__removes_a_standby_that_does_not_answer_after_the_start)
 }
 END_TEST
 
+START_TEST(removal__of_the_standby_covers_nodes_that_joined_it_during_a_test)
+{
+    promote_west();
+    net_wipe(&net, "d");
+    start("d");
+    net_wipe(&net, "f");
+    start("f");
+    net_kill(&net, "def");
+    start(_i == 0 ? "abc" : "ab");
+    net_set_list(&net, "ab", EAST, "c:1");
+    if (_i == 0)
+        net_set_list(&net, "c", EAST, "c:1");
+    start("def");
+    net_set_list(&net, "abc", EAST WEST, "c:1 f:1");
+    start(_i == 0 ? "" : "c");
+    ck_assert(east_serves());
+    for (unsigned host = A; host < D; host++)
+        ck_assert_uint_eq(net.hosts[host].core->generation, 1);
+}
+END_TEST
+
+START_TEST(removal__of_the_standby_ends_when_a_new_one_is_added)
+{
+    start("abcdef");
+    net_wipe(&net, "def");
+    net_set_list(&net, "abc", EAST, "c:1");
+    net_run(&net, SETTLE_MS);
+    net_set_list(&net, "abc", EAST WEST, "c:1 f:1");
+    start("def");
+    net_kill(&net, "abc");
+    activate(F, E);
+    start("abc");
+    assert_led_by(E, "abcdef");
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("group_regions");
@@ -409,5 +445,7 @@ int main(void)
     tcase_add_test(tests, old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region);
     tcase_add_test(tests, old_list__set_again_while_the_node_runs_removes_the_promoted_standby);
     tcase_add_loop_test(tests, edited_list__removes_a_standby_that_does_not_answer_after_the_start, 0, 2);
+    tcase_add_loop_test(tests, removal__of_the_standby_covers_nodes_that_joined_it_during_a_test, 0, 2);
+    tcase_add_test(tests, removal__of_the_standby_ends_when_a_new_one_is_added);
     return suite_run("group_regions", tests);
 }
