@@ -177,7 +177,7 @@ static bool has_a_say(const struct change *c, size_t index)
 {
     const struct census_node *n = &c->census->nodes[index];
 
-    return n->is_member && n->answered && !n->row.is_standby && !is_added(c, index);
+    return is_running_member(c, n) && !n->row.is_standby && !is_added(c, index);
 }
 
 /* settings: by node. */

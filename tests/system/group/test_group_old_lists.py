@@ -1,8 +1,8 @@
 """cairn-cluster changes a group of which most nodes have started with an old group-nodes."""
 from harness.cluster_tool import tool
 from harness.group import Group
-from harness.runner import equal, test
-from harness.server import must
+from harness.runner import equal, test, true
+from harness.server import must, wait_until
 
 
 @test("replace keeps a running member that neither the master nor most nodes list")
@@ -24,3 +24,17 @@ def unlisted_member() -> None:
         for node in group.nodes:
             equal(sorted(must(node, "CONFIG", "GET", "group-nodes")[1].decode().split()), sorted(n.listed_address for n in group.nodes))
         group.wait_healthy()
+
+
+@test("a removed node that still runs has no say in which nodes the group keeps")
+def removed_node() -> None:
+    with Group(4) as group:
+        master = group.wait_healthy()
+        stale, dead, removed = group.others(master)
+        stale.stop()
+        tool("remove", master.address, removed.address)
+        stale.start()
+        group.nodes.remove(removed)
+        wait_until(lambda: master.state()["group_nodes_reachable"] == "3", 60, "the node with the old list is back")
+        dead.kill()
+        true("would have 2" in tool("remove", stale.address, dead.address, status=1), "the removed node is not counted")
