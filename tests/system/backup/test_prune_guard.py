@@ -1,6 +1,7 @@
 """prune --all does not delete more than the operator meant."""
 import os
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
@@ -95,6 +96,26 @@ def kill_each_call(has_other_owner: bool) -> None:
 def interrupted_deletion() -> None:
     for has_other_owner in (True, False):
         kill_each_call(has_other_owner)
+
+
+@test("a repeated prune --all keeps a backup that was taken after the interruption, with its log")
+def backup_after_interruption() -> None:
+    calls, repository = FailingCall("kill", "*/snapshots/*"), Repository()
+    repository.path = f"{calls.folder}/backups"
+    with Server(**archiving(repository)) as server:
+        repository.backup(server)
+        archived(server)
+        name = f"--owner={owners(repository)[0]['id']}"
+        repository.environment = calls.env
+        while not list(Path(repository.path).glob("deleting-*")):
+            calls.call += 1
+            with calls.failing():
+                repository.run("prune", "--all", name, status=-signal.SIGKILL)
+        repository.backup(server)
+        must(server, "SET", "later", 1)
+        archived(server)
+        true("continuing" in repository.run("prune", "--all", name), "it goes on with the first run")
+        equal(restored_keys(repository, "--until=latest"), [b"later"])
 
 
 @test("prune --all deletes each new server at one address")

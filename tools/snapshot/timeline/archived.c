@@ -126,12 +126,35 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
     return part_remove(c, path, "/" HISTORY_FILE);
 }
 
+static bool has_kept_backup(const struct catalog *c, const char *run, const bool *stays)
+{
+    for (size_t i = 0; i < c->backup_count; i++)
+        for (size_t node = 0; stays[i] && node < c->backups[i].manifest.count; node++)
+            if (strncmp(c->histories[c->backups[i].histories[node]].replid, run, HISTORY_ID_BYTES) == 0)
+                return true;
+    return false;
+}
+
+bool archived_is_in_catalog(const struct catalog *c, const char *path)
+{
+    char other[VFS_PATH_MAX];
+
+    for (size_t i = 0; i < c->run_count; i++) {
+        archive_path(&c->runs[i].run, c->log_dir, other);
+        if (strcmp(other, path) == 0)
+            return true;
+    }
+    return false;
+}
+
 enum err archived_remove(const struct catalog *c, const char *run, struct archived_pruned *io)
 {
     char path[VFS_PATH_MAX];
     enum err e;
 
     vfs_path(path, c->log_dir, run);
+    if (archived_is_in_catalog(c, path) && has_kept_backup(c, run, io->stays))
+        return OK;
     e = run_remove(c, path, io);
     return e == ERR_NOT_FOUND ? OK : e;
 }

@@ -9,6 +9,9 @@
 #include "tools/snapshot/repository/pruned.h"
 #include "tools/snapshot/repository/repository.h"
 
+/* Whether the run with that folder is in the catalog. */
+bool archived_is_in_catalog(const struct catalog *c, const char *path);
+
 /* Reads all frames of a run. */
 enum err archived_verify(const struct catalog *c, const struct catalog_run *run, struct progress *progress) WARN_UNUSED;
 
@@ -26,7 +29,7 @@ struct archived_pruned {
 };
 enum err archived_prune(const struct catalog *c, struct archived_pruned *io) WARN_UNUSED;
 
-/* Deletes what is left of the run with that name. It need not be in the catalog any more. */
+/* Deletes what is left of the run with that name. It need not be in the catalog any more. It stays if it has a backup that stays. */
 enum err archived_remove(const struct catalog *c, const char *run, struct archived_pruned *io) WARN_UNUSED;
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "persistence/segment_dir.h"
 #include "persistence/timeline/owners.h"
+#include "tools/snapshot/timeline/archived.h"
 
 #include <stdio.h>
 
@@ -22,18 +23,6 @@ static void add_if_notes(void *names, const char *path, uint64_t bytes)
         return;
     memcpy(name.text, slash - ARCHIVE_NAME_BYTES, ARCHIVE_NAME_BYTES);
     buf_append(names, &name, sizeof name);
-}
-
-static bool is_in_catalog(const struct catalog *c, const char *folder)
-{
-    char path[VFS_PATH_MAX];
-
-    for (size_t i = 0; i < c->run_count; i++) {
-        archive_path(&c->runs[i].run, c->log_dir, path);
-        if (strcmp(path, folder) == 0)
-            return true;
-    }
-    return false;
 }
 
 /* ERR_NOT_FOUND: the folder has no segments. */
@@ -94,7 +83,7 @@ enum err lost_run_check(const struct repository *r, const struct catalog *c, siz
         char folder[VFS_PATH_MAX];
 
         vfs_path(folder, c->log_dir, (const char *)names.data + at);
-        if (!is_in_catalog(c, folder))
+        if (!archived_is_in_catalog(c, folder))
             e = check_folder(c, folder, owner);
     }
     buf_free(&names);
