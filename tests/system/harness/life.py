@@ -11,7 +11,7 @@ import time
 
 from harness import dump, moving
 from harness.cluster import Cluster, cli, wait_for_replicas
-from harness.server import Server, temporary_folder, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
 
 FAR = 4102444800000                 # 2100-01-01
@@ -118,7 +118,15 @@ class Life:
         wait_until(has_taken_over, 60, "the replica takes over")
 
     def crash(self) -> None:
-        self.rng.choice(self.masters()).restart(kill=True)
+        """The master keeps its role, however long it takes to start. A replica could not prove that it has not served meanwhile."""
+        master = self.rng.choice(self.masters())
+        replicas = self.replicas_of(master)
+        for node in replicas:
+            must(node, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
+        master.restart(kill=True)
+        self.settle()
+        for node in replicas:
+            must(node, "CONFIG", "SET", "cluster-replica-no-failover", "no")
 
     def move(self, source: Server, target: Server, *ranges: tuple[int, int]) -> None:
         with source.connect() as c:
