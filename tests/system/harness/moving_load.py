@@ -55,8 +55,8 @@ class Writer(threading.Thread):
             try:
                 kind_of_reply, value = self.ask(port, *words)
                 if kind_of_reply != "-" and self.replicas:
-                    _, count = self.ask(port, "WAIT", self.replicas, 3000)
-                    if count < self.replicas:
+                    kind_of_count, count = self.ask(port, "WAIT", self.replicas, 3000)
+                    if kind_of_count == "-" or count < self.replicas:  # a master that is demoted meanwhile answers with an error
                         self.maybe[key].add(n)
                         return
             except (OSError, ConnectionLost):
