@@ -69,6 +69,7 @@ def split_and_return(r: Regions, repository: Repository) -> None:
         outbid(node, r.east)
     steps.write(r, "stale")
     repository.backup(r.east[0])
+    r.kill(r.east)                                              # if it outlived the west by 30 seconds, the restores would be refused
     equal(repository.run("list").count("(replaced region)"), 1)
     expect(repository, "shared lost")
     expect(repository, "shared lost", steps.until("lost"))
@@ -78,6 +79,7 @@ def split_and_return(r: Regions, repository: Repository) -> None:
         repository.run("export", until, name, temporary_folder() + "/dump.rdb", status=1)
 
     r.exchange_roles()
+    r.start(r.east)
     r.start(r.west)
     r.wait_caught_up()
     wait_archived(r, "the time in which the west was down")     # the east's log begins after it, with the rewind
