@@ -1,8 +1,10 @@
 """CLUSTER MEET when only one side completes its handshake."""
+import time
+
 from harness.cluster import Cluster
 from harness.peers import program
 from harness.runner import equal, skip, test
-from harness.server import free_port, subject_is_redis, wait_until
+from harness.server import free_port, must, subject_is_redis, wait_until
 
 
 def joins_once_it_can_be_reached(peer_program: str | None) -> None:
@@ -28,3 +30,19 @@ def _() -> None:
 @test("a node repeats MEET until its Redis peer has completed the handshake too")
 def _() -> None:
     joins_once_it_can_be_reached(program("redis-server", "redis-server"))
+
+
+@test("a MEET outlasts a stall of the peer that exceeds the node timeout")
+def _() -> None:
+    if subject_is_redis():
+        skip("Redis gives a MEET up after the node timeout")
+    with Cluster(2, create=False, cluster_node_timeout=1000) as cluster:
+        joining, peer = cluster.nodes
+        peer_id = cluster.id_of(peer)
+        peer.pause()
+        try:
+            must(joining, "CLUSTER", "MEET", "127.0.0.1", peer.port)
+            time.sleep(2.5)
+        finally:
+            peer.resume()
+        wait_until(lambda: peer_id in cluster.table(joining) and cluster.id_of(joining) in cluster.table(peer), 30, "both know each other")

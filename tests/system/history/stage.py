@@ -11,7 +11,7 @@ import signal
 import subprocess
 import uuid
 from collections.abc import Callable, Iterator
-from typing import Any, Optional
+from typing import Any
 
 from harness.cluster import Cluster, fields
 from harness.netns import Namespace, Network, NetworkServer
@@ -22,7 +22,6 @@ from harness.sick_disk import SickDisk
 from history.records import clock, now
 
 NODE_TIMEOUT = 1.0
-CREATION_TIMEOUT_MS = 5000  # a MEET ends after a node timeout, and redis-cli then waits for that node forever
 POWER_CUT_STATUS = 99
 OWN_RECORD = re.compile(r"\*\d+/\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # in nodes.conf; the group is the members (cluster/model/syncset.h)
 OPTIONS = {"cluster_node_timeout": int(NODE_TIMEOUT * 1000), "cluster_replica_validity_factor": 0, "cluster_require_full_coverage": "no",
@@ -149,9 +148,7 @@ class Stage(Cluster):
         try:
             for node in self.nodes:
                 node.start()
-            self.set_node_timeout(CREATION_TIMEOUT_MS)
             self.create()
-            self.set_node_timeout(None)
             self.settle()
         except BaseException as e:
             self.__exit__(e)
@@ -170,11 +167,6 @@ class Stage(Cluster):
             print(f"      the logs, the journal and the history are in {self.folder}-failed")
         self.network.nodes = []
         forget_folder(self.folder)
-
-    def set_node_timeout(self, timeout_ms: Optional[int]) -> None:
-        """None: the one that each node has started with."""
-        for node in self.nodes:
-            must(node, "CONFIG", "SET", "cluster-node-timeout", timeout_ms or node.options["cluster_node_timeout"])
 
     def describe(self, node: Node) -> str:
         return "\n".join(node.ask(*words)[1].decode() for words in (("CLUSTER", "NODES"), ("INFO", "replication", "health", "cluster")))
