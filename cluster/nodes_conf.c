@@ -134,15 +134,10 @@ static void print_bits(const char *name, const uint8_t *bits, struct buf *out)
 /* A node that forgot these marks would tell others that the owner claims the slots with its present epoch. Older versions skip numbers. */
 static void print_unclaimed(const struct cluster *c, struct buf *out)
 {
-    for (unsigned slot = 0; slot < SLOTS; slot++) {
-        const unsigned first = slot;
+    slot_t first, last;
 
-        if (!slots_unclaimed(c, (slot_t)slot))
-            continue;
-        while (slot + 1 < SLOTS && slots_unclaimed(c, (slot_t)(slot + 1)))
-            slot++;
-        buf_append_format(out, " unclaimed-%u %u", first, slot);
-    }
+    for (unsigned next = 0; slots_next_range(c->unclaimed, &next, &first, &last);)
+        buf_append_format(out, " unclaimed-%u %u", first, last);
 }
 
 void nodes_conf_print(const struct cluster *c, struct buf *out)
