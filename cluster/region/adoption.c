@@ -315,7 +315,7 @@ static bool must_defer(const struct cluster *c, const struct codec_header *h)
     return h->generation > 1 && (awaits_own_region(c) || adoption_needs_list(c, h->sender));
 }
 
-/* A node of this region has adopted a promotion only if it knew that a standby had been added again. */
+/* A sender in this region is exempt. It has adopted the promotion, so it has seen a standby being added after the removal. */
 static bool is_of_removed_standby(const struct cluster *c, const char *sender)
 {
     const struct node *n = node_find(c, sender);

@@ -379,7 +379,8 @@ void holder_on_event(struct cluster *c, const struct holdings_event *event)
     st->note = event->note;
     st->note.withdrawal = withdrawal;
     overtake_holdings(c, &st->applied);
-    if (st->note.wait != RELEASE_NONE) /* otherwise a shard with a slower clock would seem to be catching up with it for as long */
+    /* Pass on the clock of the data that waits too. Otherwise a shard with a slower clock would seem to be still catching up with it. */
+    if (st->note.wait != RELEASE_NONE)
         overtake_holdings(c, &st->note.next);
     if (is_same_wait)
         return;
