@@ -119,9 +119,10 @@ void contact_describe(const struct cluster *c, struct hello *h)
 
 /* ---- Links ---- */
 
-static void forget_link(struct cluster *c, struct contact *k)
+static void forget_link(struct cluster *c, struct contact *k, bool was_refused)
 {
     c->group->review_due |= k->state != CONTACT_SILENT;
+    k->has_refused = was_refused;
     k->link = CLUSTER_LINK_NONE;
     k->connected = false;
     k->news_version = 0;
@@ -132,7 +133,7 @@ static void close_link(struct cluster *c, struct contact *k)
 {
     if (k->link != CLUSTER_LINK_NONE)
         action_add(c, CLUSTER_CLOSE)->link = k->link;
-    forget_link(c, k);
+    forget_link(c, k, false);
 }
 
 static void dial(struct cluster *c, struct contact *k)
@@ -203,6 +204,7 @@ static void on_answer(struct cluster *c, struct contact *k, struct slice bytes)
     if (extensions.hello.size > 0 && !hello_read(extensions.hello, &h))
         return;
     k->waiting_since = 0;
+    k->has_refused = false;
     memcpy(k->region, header.region, sizeof k->region);
     if (extensions.hello.size == 0) {
         k->state = CONTACT_NO_GROUP;
@@ -240,7 +242,7 @@ bool contact_on_event(struct cluster *c, const struct cluster_event *event)
         else if (event->type == CLUSTER_EVENT_MESSAGE)
             on_answer(c, k, event->bytes);
         else if (event->type == CLUSTER_EVENT_LINK_FAILED || event->type == CLUSTER_EVENT_LINK_DOWN)
-            forget_link(c, k);
+            forget_link(c, k, event->was_refused);
         else
             return false;
         return true;

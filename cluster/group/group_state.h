@@ -26,6 +26,7 @@ struct contact {
     uint64_t news_version; /* the newest version of its hello that has caused a question on this link */
 
     enum contact_state state;
+    bool has_refused;             /* the last link failed because of TLS or the secret */
     char id[CLUSTER_ID_SIZE + 1]; /* of the sender of `hello`; "": there has been none */
     uint16_t port, second_port;   /* from the header of that message */
     struct hello hello;

@@ -194,7 +194,10 @@ static void explain_mistake(const struct cluster *c, const struct contact *k, st
     bool answers = k->state == CONTACT_ANSWERS, has_joined = answers && k->hello.kind != GROUP_KIND_NEW;
     struct obstacle mismatch = founding_mismatch(c, k);
 
-    if (has_joined && !group_includes(c, &k->hello) && mismatch.kind != OBSTACLE_NAME)
+    if (k->has_refused)
+        buf_append_format(out, "%s and this node refuse each other. Compare their cluster-secret and TLS settings.%s", NAME(&k->address),
+                          is_awaited(c, k) ? "" : " Until they match, a promotion of the standby does not stop this region.");
+    else if (has_joined && !group_includes(c, &k->hello) && mismatch.kind != OBSTACLE_NAME)
         buf_append_format(out, "%s is in group-nodes, but it belongs to another group with the same name.", NAME(&k->address));
     else if (has_joined && (removal_has(c, k->id) || removal_has_standby(c)) && sync_region_is_ahead(c, &k->hello.record))
         buf_append_format(out, "%s is in group-nodes, but it was removed and has been promoted. Stop it and empty its directory.",

@@ -166,9 +166,9 @@ enum cluster_event_type {
     CLUSTER_EVENT_START,         /* once, first: checks the data against the slots, persists a new node's id */
     CLUSTER_EVENT_TICK,          /* every CLUSTER_TICK_MS */
     CLUSTER_EVENT_LINK_UP,       /* link: a CLUSTER_CONNECT succeeded */
-    CLUSTER_EVENT_LINK_FAILED,   /* link: a CLUSTER_CONNECT failed */
+    CLUSTER_EVENT_LINK_FAILED,   /* link, was_refused: a CLUSTER_CONNECT failed */
     CLUSTER_EVENT_LINK_ACCEPTED, /* link, local_ip, peer_ip: a peer connected to the bus port */
-    CLUSTER_EVENT_LINK_DOWN,     /* link, overflow: closed by the peer, by an I/O error or by the send buffer's limit */
+    CLUSTER_EVENT_LINK_DOWN,     /* link, overflow, was_refused: closed by the peer, by an I/O error or by the send buffer's limit */
     CLUSTER_EVENT_MESSAGE,       /* link, bytes: one whole message as cut by cluster_frame */
     CLUSTER_EVENT_COMMAND,       /* command: the reply is in struct cluster_actions */
     CLUSTER_EVENT_PUBLISH,       /* channel, bytes, sharded: tell the other nodes (local delivery is the caller's) */
@@ -270,6 +270,7 @@ struct cluster_event {
     struct slice channel;
     bool sharded;
     bool overflow;        /* LINK_DOWN because of cluster-link-sendbuf-limit */
+    bool was_refused;     /* LINK_FAILED or LINK_DOWN because of TLS or the secret */
     const char *local_ip; /* LINK_ACCEPTED: the address the peer connected to, numeric; borrowed during the step */
     const char *peer_ip;  /* LINK_ACCEPTED: where the peer comes from, numeric */
     const struct cluster_command *command;

@@ -108,7 +108,7 @@ void bus_link_down(struct link *l, bool overflow)
     if (!up && (bus_link_is_inbound(l) || l->draining || l->trial_for != CLUSTER_LINK_NONE)) /* the core does not know it */
         return;
     bus_tell(b, (struct cluster_event){.type = up ? CLUSTER_EVENT_LINK_DOWN : CLUSTER_EVENT_LINK_FAILED, .link = id,
-                                   .overflow = overflow});
+                                   .overflow = overflow, .was_refused = l->was_refused});
 }
 
 /* ---- Writing ---- */
@@ -240,6 +240,7 @@ static void note_failure(struct link *l, enum failure failure, const char *reaso
     struct bus *b = l->bus;
     const uint64_t now = uv_now(&b->loop);
 
+    l->was_refused = true;
     pthread_mutex_lock(&b->lock);
     b->status.failures++;
     snprintf(b->status.last_failure, sizeof b->status.last_failure, "%s %s: %s", bus_link_is_inbound(l) ? "from" : "to", l->peer, reason);

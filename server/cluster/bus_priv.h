@@ -27,6 +27,7 @@ struct link {
     struct link *next; /* in its bucket */
     link_t id;
     bool up, closing;
+    bool was_refused;     /* TLS or the secret has failed */
     bool resets_on_close; /* closing the socket discards what the peer has not received */
     bool tcp_only;               /* a check of a client port: a TLS handshake would fail on a node that is merely busy */
     char *name;                  /* outbound: the host name that it goes to; NULL: an address was given */
