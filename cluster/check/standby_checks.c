@@ -45,7 +45,7 @@ static void report_rival(struct inspection *in, const struct inspected *n)
         "Otherwise stop the older region, and compare the cluster-secret, TLS and network of the two."};
     static const struct advice waits = {FINDING_CRITICAL,
                                         "To follow the promoted region, name the waiting nodes in `cairn-cluster add`. If the promotion "
-                                        "was a test, stop the promoted nodes, and restart the others."};
+                                        "was a test, stop the promoted nodes, and run `cairn-cluster remove --region`."};
     const struct inspected *seed = &in->nodes[in->census->seed];
     const bool is_newer = info_text_number(n->info, "region_generation") > info_text_number(seed->info, "region_generation");
     const struct inspected *older = is_newer ? seed : n;

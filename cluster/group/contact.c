@@ -82,6 +82,14 @@ bool contact_is_standby(const struct cluster *c, const struct contact *k)
     return c->generation != 0 && !group_address_is_in(&k->address, region_active(c));
 }
 
+bool contact_lists_standby(const struct cluster *c)
+{
+    for (unsigned i = 0; i < c->group->contact_count; i++)
+        if (c->group->contacts[i].listed && contact_is_standby(c, &c->group->contacts[i]))
+            return true;
+    return false;
+}
+
 bool contact_has_wrong_region(const struct cluster *c, const struct contact *k)
 {
     if (k->address.region[0] != '\0')

@@ -34,6 +34,7 @@ bool contact_is_listed(const struct cluster *c, const struct node *n);
 
 /* Whether the list, or the node at this address, puts it outside the active region. */
 bool contact_is_standby(const struct cluster *c, const struct contact *k);
+bool contact_lists_standby(const struct cluster *c);
 
 /* Whether the node that answers is in another region than the list says. A list without regions is for a single region. */
 bool contact_has_wrong_region(const struct cluster *c, const struct contact *k);

@@ -6,6 +6,7 @@
 #include "cluster/group/contact.h"
 #include "cluster/group/membership.h"
 #include "cluster/group/switchover.h"
+#include "cluster/region/region_state.h"
 #include "cluster/sync/quorum.h"
 
 static void describe_node(const struct cluster *c, const struct node *n, struct group_report_node *out)
@@ -49,19 +50,21 @@ void group_report(const struct cluster *c, struct group_report *out)
         .kind = g->kind,
         .term = record != NULL ? record->term : 0,
         .myself = GROUP_NOBODY,
-        .master = of_master != NULL ? (int)(of_master - g->contacts) : GROUP_NOBODY,
+        .master = GROUP_NOBODY,
         .quorum = (record != NULL ? record->witness_count : group_config_size(&c->config.group, c->myself->region).nodes) / 2 + 1,
         .standby = node_is_standby(c->myself),
-        .standby_is_unlisted = g->standby_has_answered,
+        .standby_is_unlisted = g->standby_has_answered && !c->region->standby_is_dormant,
         .has_majority = record != NULL && quorum_is_present(c, record),
         .failing_over = switchover_is_running(c),
         .waiting_for = g->waiting_for,
-        .node_count = g->contact_count,
     };
-    for (unsigned i = 0; i < g->contact_count; i++) {
-        const struct contact *k = &g->contacts[i];
+    for (const struct contact *k = g->contacts; k < g->contacts + g->contact_count; k++) {
         const struct node *n = contact_node(c, k);
+        const unsigned i = out->node_count;
 
+        if (c->region->standby_is_dormant && !k->listed && contact_is_standby(c, k))
+            continue;
+        out->node_count++;
         out->nodes[i] = (struct group_report_node){
             .address = &k->address,
             .id = k->id,
@@ -77,5 +80,7 @@ void group_report(const struct cluster *c, struct group_report *out)
         out->nodes[i].serves &= k != of_master || n == master;
         if (n == c->myself)
             out->myself = (int)i;
+        if (k == of_master)
+            out->master = (int)i;
     }
 }

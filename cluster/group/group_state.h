@@ -55,7 +55,7 @@ struct group_core {
     bool review_due;    /* a contact, the list or the record may have changed in this step */
 
     bool standby_has_answered; /* since the start, although it is unlisted. See unlisted_standby.c */
-    msec_t standby_removed_at; /* unless it answers before */
+    msec_t standby_silent_at;  /* it counts as stopped then, unless it answers before */
 
     struct hello hello;     /* this node's */
     struct buf hello_bytes; /* and its encoding */

@@ -153,14 +153,6 @@ static void note_unlisted_witnesses(struct cluster *c, const struct sync_record 
     }
 }
 
-static bool lists_standby(const struct cluster *c)
-{
-    for (unsigned i = 0; i < c->config.group.node_count; i++)
-        if (contact_is_standby(c, &c->group->contacts[i]))
-            return true;
-    return false;
-}
-
 static void forget_former_nodes(struct cluster *c, const struct sync_record *record)
 {
     for (size_t i = c->node_count; i-- > 1;) {
@@ -171,7 +163,7 @@ static void forget_former_nodes(struct cluster *c, const struct sync_record *rec
         if (node_is_standby(n) && c->region->standby_is_unlisted)
             continue;
         action_log(c, LOG_NOTICE, "Forgot node %s, which is no longer in the group", n->id);
-        if (is_removed(c, n) && node_is_standby(n) && !node_is_standby(c->myself) && !lists_standby(c)) {
+        if (is_removed(c, n) && node_is_standby(n) && !node_is_standby(c->myself) && !contact_lists_standby(c)) {
             action_log(c, LOG_WARNING, "group-nodes no longer lists the standby node %s. A promotion of its region will not stop this one",
                        n->id);
             removal_add_standby(c);

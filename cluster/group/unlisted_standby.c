@@ -4,6 +4,9 @@
  * (1) A standby that does not answer after the start is removed. That is how an operator removes one by editing the files.
  * (2) A standby that answers remains a member, until CONFIG SET gives this node a list.
  * (3) Its promotion then stops this node, but is not adopted. So neither both regions serve, nor does a removed one undo any write.
+ *     This lasts across restarts.
+ * (4) If it falls silent without a promotion, it has been stopped for its removal, or the link is cut. It is then left out of all
+ *     reports, as if it had been removed, but (3) still applies until the next start.
  */
 #include "cluster/group/unlisted_standby.h"
 
@@ -42,13 +45,17 @@ void unlisted_standby_review(struct cluster *c)
 {
     struct group_core *g = c->group;
     struct region_state *r = c->region;
-    const bool is_lacking = list_lacks_standby(c);
+    const bool is_lacking = list_lacks_standby(c), answers = standby_answers(c);
 
-    g->standby_has_answered = is_lacking && (g->standby_has_answered || standby_answers(c));
-    if (!is_lacking || !c->ok || g->standby_has_answered || g->standby_removed_at == 0)
-        g->standby_removed_at = c->now + SILENCE_MS;
-    r->standby_is_unlisted = is_lacking && c->now < g->standby_removed_at;
-    r->awaits_list &= r->standby_is_unlisted;
+    if (r->awaits_list && !is_lacking) {
+        r->awaits_list = false;
+        cluster_changed_durable(c);
+    }
+    g->standby_has_answered = is_lacking && (g->standby_has_answered || answers || r->awaits_list);
+    if (!is_lacking || answers || r->awaits_list || g->standby_silent_at == 0 || (!c->ok && !r->standby_is_dormant))
+        g->standby_silent_at = c->now + SILENCE_MS;
+    r->standby_is_dormant = g->standby_has_answered && c->now >= g->standby_silent_at;
+    r->standby_is_unlisted = is_lacking && (g->standby_has_answered || c->now < g->standby_silent_at);
 }
 
 bool unlisted_standby_defers(struct cluster *c, const char *sender, const struct sync_record *record)
@@ -57,6 +64,7 @@ bool unlisted_standby_defers(struct cluster *c, const char *sender, const struct
         return false;
     if (!c->region->awaits_list) {
         c->region->awaits_list = c->state_due = c->group->review_due = true;
+        cluster_changed_durable(c);
         sync_stand_down(c, "the standby has been promoted");
     }
     return true;

@@ -136,22 +136,15 @@ static unsigned name_members(const struct group_report *r, bool connected, const
     return count;
 }
 
-/* A node that has just lost its directory knows the standby only from its list. */
-static bool has_standby(const struct cluster *c)
-{
-    for (unsigned i = 0; i < c->group->contact_count; i++)
-        if (contact_is_standby(c, &c->group->contacts[i]))
-            return true;
-    return c->standby_count > 0;
-}
-
 static void explain_loss(const struct cluster *c, struct buf *out)
 {
+    const bool has_standby = c->standby_count > 0 || contact_lists_standby(c); /* a node without its directory has only the list */
+
     buf_append_format(out, "%sNo known node has all acknowledged writes.", out->size > 0 ? " " : "");
-    if (has_standby(c))
+    if (has_standby)
         buf_append_str(out, " To recover them from the standby, stop the active region and run cairn-cluster promote.");
     buf_append_str(out, " If they are lost for good, send SYNCSET RESET to the node with the newest data.");
-    if (has_standby(c))
+    if (has_standby)
         buf_append_str(out, " That overwrites the standby too.");
 }
 
@@ -248,7 +241,7 @@ static void explain_group(const struct cluster *c, struct buf *out)
     if (c->region->awaits_list) {
         buf_append_str(out,
                        "The standby has been promoted, but its nodes are missing from this node's group-nodes. To follow them, list "
-                       "them. To go on without them, stop them and restart this node.");
+                       "them. To go on without them, stop them and run cairn-cluster remove --region.");
         return;
     }
     group_report(c, &r);
@@ -266,7 +259,7 @@ static void explain_group(const struct cluster *c, struct buf *out)
     if (out->size == 0)
         name_silent(c, out);
     for (unsigned i = 0; i < r.node_count && out->size == 0; i++)
-        if (is_awaited(c, &c->group->contacts[i]))
+        if (r.standby || !r.nodes[i].standby)
             explain_node(c, &r.nodes[i], out);
     if (out->size == 0 && r.standby && r.kind == GROUP_KIND_DATA && !c->repl_link_up)
         buf_append_str(out, "This standby node does not follow the master yet. If this lasts, see master_link_last_error in its INFO.");

@@ -47,7 +47,8 @@ struct region_state {
     struct buf deferred; /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
     bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
-    bool awaits_list;         /* and that standby has been promoted */
+    bool awaits_list;         /* and that standby has been promoted; in nodes.conf */
+    bool standby_is_dormant;  /* or it has fallen silent, and is left out of all reports */
 
     struct promotion_state *promotion; /* owned */
 };

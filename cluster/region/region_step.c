@@ -47,6 +47,8 @@ void region_print(const struct cluster *c, struct buf *out)
     activation_print(&c->region->activation, out);
     if (c->region->displaced)
         buf_append_str(out, " displaced 1");
+    if (c->region->awaits_list)
+        buf_append_str(out, " awaitsList 1");
     promotion_print(c, out);
 }
 
@@ -57,6 +59,8 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
         c->generation = c->region->activation.generation;
     } else if (slice_equal(name, SLICE_LITERAL("displaced"))) {
         *good = c->region->displaced = c->generation > 1 && slice_equal(text, SLICE_LITERAL("1"));
+    } else if (slice_equal(name, SLICE_LITERAL("awaitsList"))) {
+        *good = c->region->awaits_list = cluster_is_group(c) && c->generation > 0 && slice_equal(text, SLICE_LITERAL("1"));
     } else if (slice_equal(name, SLICE_LITERAL("attempts"))) {
         *good = promotion_parse(c, text);
     } else {
@@ -158,8 +162,8 @@ struct region_status region_status(const struct cluster *c)
     struct region_status status = {
         .generation = c->generation,
         .standby = node_is_standby(c->myself),
-        .standby_nodes = c->standby_count,
-        .standby_copies = standby_copies(c),
+        .standby_nodes = c->region->standby_is_dormant ? 0 : c->standby_count,
+        .standby_copies = c->region->standby_is_dormant ? 0 : standby_copies(c),
     };
 
     memcpy(status.name, c->myself->region, sizeof status.name);

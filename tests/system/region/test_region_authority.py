@@ -135,6 +135,32 @@ def files_without_regions() -> None:
         equal(ask(r.masters()[0], "GET", "key"), "west")
 
 
+@test("a group that has seen its unlisted standby promoted waits across a restart, until that region is removed", seconds=240)
+def waits_across_restart() -> None:
+    with RegionGroup() as r:
+        promote_west(r)
+        start_with_files_from_before_standby(r, r.east)
+        wait_until(lambda: all("has been promoted" in node.state()["group_waiting_for"] for node in r.east), 60, "the east waits")
+        r.kill(r.nodes)
+        r.start(r.east)
+        wait_until(lambda: all("has been promoted" in node.state()["group_waiting_for"] for node in r.east), 60, "the east waits again")
+        tool("remove", r.east[0].address, "--region", "west")
+        wait_until(lambda: any(ask(node, "SET", "key", "east") == "OK" for node in r.east), 60, "the east serves")
+
+
+@test("a group names the standby nodes that refuse its cluster-secret", seconds=240)
+def refused_secret() -> None:
+    with RegionGroup(cluster_secret="the-first-secret-of-this-group") as r:
+        r.settle()
+        r.kill(r.west)
+        for node in r.west:
+            node.options["cluster_secret"] = "the-second-secret-of-this-group"
+        r.start(r.west)
+        wait_until(lambda: all("refuse each other" in node.state()["group_waiting_for"] for node in r.nodes), 60, "all name the refusal")
+        r.kill(r.west)
+        wait_until(lambda: all(node.state()["group_waiting_for"] == "" for node in r.east), 60, "a stopped standby is not reported")
+
+
 @test("a running standby that a group's files no longer list stays a member until it is removed", seconds=240)
 def running_standby_unlisted() -> None:
     with RegionGroup() as r:

@@ -302,6 +302,15 @@ static void assert_east_awaits_list(void)
     }
 }
 
+static void assert_east_is_alone(void)
+{
+    for (unsigned host = A; host < D; host++) {
+        ck_assert_str_eq(net_report(&net, host).waiting_for, "");
+        ck_assert(net_report(&net, host).node_count == 3 && !net_report(&net, host).standby_is_unlisted);
+        ck_assert_uint_eq(region_status(net.hosts[host].core).standby_nodes, 0);
+    }
+}
+
 static bool is_between_regions(unsigned from, unsigned to)
 {
     return from / 3 != to / 3;
@@ -314,6 +323,9 @@ START_TEST(old_list__stops_the_old_region_until_one_of_its_nodes_lists_the_stand
     assert_east_awaits_list();
     assert_contains(reset(A), "the standby has been promoted");
     net_kill(&net, "def");
+    net_run(&net, SETTLE_MS);
+    ck_assert(!east_serves());
+    restart_without_standby("abc");
     net_run(&net, SETTLE_MS);
     ck_assert(!east_serves());
     start("def");
@@ -349,6 +361,7 @@ START_TEST(old_list__keeps_a_running_standby_whose_later_promotion_stops_the_reg
     activate(F, E);
     net_run(&net, SETTLE_MS);
     ck_assert(east_serves());
+    assert_east_is_alone();
     net.is_cut = NULL;
     net_run(&net, SETTLE_MS);
     assert_east_awaits_list();
@@ -370,8 +383,6 @@ END_TEST
 START_TEST(edited_list__removes_a_standby_that_does_not_answer_after_the_start)
 {
     promote_west();
-    if (_i == 1)
-        restart_without_standby("abc");
     net_kill(&net, "def");
     restart_without_standby("abc");
     net_run(&net, SETTLE_MS);
@@ -383,6 +394,19 @@ START_TEST(edited_list__removes_a_standby_that_does_not_answer_after_the_start)
     net_run(&net, SETTLE_MS);
     ck_assert(east_serves());
     assert_contains(net_report(&net, A).waiting_for, "it was removed and has been promoted");
+}
+END_TEST
+
+START_TEST(edited_list__removes_a_standby_that_is_stopped_after_the_start)
+{
+    start("abcdef");
+    restart_without_standby("abc");
+    net_kill(&net, "def");
+    net_run(&net, SETTLE_MS);
+    ck_assert(east_serves());
+    assert_east_is_alone();
+    start("def");
+    assert_contains(net_report(&net, A).waiting_for, "The standby is running, but");
 }
 END_TEST
 
@@ -444,7 +468,8 @@ int main(void)
     tcase_add_loop_test(tests, activation__reaches_an_old_region_whose_new_list_lacks_the_promoted_master, 0, 2);
     tcase_add_test(tests, old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region);
     tcase_add_test(tests, old_list__set_again_while_the_node_runs_removes_the_promoted_standby);
-    tcase_add_loop_test(tests, edited_list__removes_a_standby_that_does_not_answer_after_the_start, 0, 2);
+    tcase_add_test(tests, edited_list__removes_a_standby_that_does_not_answer_after_the_start);
+    tcase_add_test(tests, edited_list__removes_a_standby_that_is_stopped_after_the_start);
     tcase_add_loop_test(tests, removal__of_the_standby_covers_nodes_that_joined_it_during_a_test, 0, 2);
     tcase_add_test(tests, removal__of_the_standby_ends_when_a_new_one_is_added);
     return suite_run("group_regions", tests);
