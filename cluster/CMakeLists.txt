@@ -52,6 +52,7 @@ room(cluster
         ownership/epoch.c
         ownership/handover.c
         ownership/inherit.c
+        ownership/logged_claim.c
         ownership/missed_claim.c
         ownership/update.c
         placement/repair_pause.c

@@ -34,6 +34,7 @@
 #include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/inherit.h"
+#include "cluster/ownership/logged_claim.h"
 #include "cluster/placement/spread.h"
 #include "cluster/region/holder.h"
 #include "cluster/region/promotion_step.h"
@@ -206,9 +207,12 @@ bool cluster_slot_claimed(const struct cluster *c, slot_t slot)
     return bit_get(c->claimed, slot) && c->owner[slot] == c->myself;
 }
 
-const uint8_t *cluster_own_slots(const struct cluster *c)
+struct cluster_claim cluster_own_claim(const struct cluster *c)
 {
-    return node_is_master(c->myself) ? c->myself->slots : NULL;
+    const struct node *me = c->myself;
+
+    return (struct cluster_claim){.slots = node_is_master(me) ? me->slots : NULL, .epoch = me->config_epoch,
+                                  .is_open = me->open_count > 0, .has_replicas = me->replica_count > 0};
 }
 
 bool cluster_slot_arriving(const struct cluster *c, slot_t slot)
@@ -371,6 +375,8 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
     }
     c->repl_offset = r->offset;
     c->repl_whole = r->whole && !doubtful;
+    if (!r->whole)
+        logged_claim_forget(c);
     c->repl_unconfirmed = r->unconfirmed && !doubtful;
     c->repl_link_up = r->link_up;
     c->repl_heard = c->now - r->age_ms;
@@ -443,6 +449,10 @@ static void handle(struct cluster *c, const struct cluster_event *event)
         break;
     case CLUSTER_EVENT_MASTER_DROPS:
         arrival_on_master_drop(c, event->slots, event->slot_count);
+        logged_claim_remove(c, event->slots, event->slot_count);
+        break;
+    case CLUSTER_EVENT_MASTER_CLAIMS:
+        logged_claim_add(c, event->slots, event->slot_count, event->epoch_above);
         break;
     case CLUSTER_EVENT_DEPARTING:
         departure_offer(c, node_find_slice(c, event->bytes), event->slots, event->slot_count);

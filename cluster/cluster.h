@@ -42,8 +42,14 @@ const char *cluster_my_id(const struct cluster *c);
 /* The master has answered, at the address of the last CLUSTER_REPLICATE, a PING that was sent after the probe was first reported. */
 bool cluster_probe_answered(const struct cluster *c);
 
-/* The bits of this master's slots, borrowed until the next step; NULL on a replica. */
-const uint8_t *cluster_own_slots(const struct cluster *c);
+struct cluster_claim {
+    const uint8_t *slots; /* the bits of this master's slots, borrowed until the next step; NULL on a replica */
+    uint64_t epoch;
+    bool is_open;      /* a majority has yet to accept some of them */
+    bool has_replicas; /* outside the standby region */
+};
+
+struct cluster_claim cluster_own_claim(const struct cluster *c);
 
 /* Keys of an earlier ownership are still being dropped: nothing may be imported into the slot. */
 bool cluster_slot_dropping(const struct cluster *c, slot_t slot);

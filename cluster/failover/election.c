@@ -37,6 +37,7 @@
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/ownership/logged_claim.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/quorum.h"
 #include "cluster/sync/sync_role.h"
@@ -386,6 +387,8 @@ static void take_over(struct cluster *c, bool by_force)
     resign_on_takeover(c);
     manual_reset(c);
     arrival_found(c);
+    if (by_force)
+        logged_claim_apply(c);
     role_promote(c);
     goes_on = old->open_count > 0;
     basis = goes_on ? old->claim_basis : 0;

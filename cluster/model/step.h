@@ -182,6 +182,7 @@ enum cluster_event_type {
                                   * durable when the step ends. Until CLAIM they are another node's */
     CLUSTER_EVENT_ABANDONED,     /* slots that do not arrive after all: what came is dropped (SLOT_LOST) */
     CLUSTER_EVENT_MASTER_DROPS,  /* slots that this replica's master has given up, or whose keys it is about to delete */
+    CLUSTER_EVENT_MASTER_CLAIMS, /* slots, epoch_above: the slots that it has gained, and its config epoch */
     CLUSTER_EVENT_DEPARTING,     /* slots of this node that FINISH of an atomic migration is about to offer: durable when the step ends. Who
                                   * claims them from now on has the keys, and those here are dropped */
     CLUSTER_EVENT_STAYING,       /* slots that were not claimed and will not be */

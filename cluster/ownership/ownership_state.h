@@ -28,6 +28,8 @@ struct ownership_state {
         unsigned migrating_count, importing_count;
         uint8_t taken[SLOT_BYTES];
         uint64_t taken_epoch;
+        uint8_t logged[SLOT_BYTES]; /* see logged_claim.h */
+        uint64_t logged_epoch;
     } inherit;
 };
 

@@ -26,11 +26,11 @@
 #include "persistence/wal_progress.h"
 #include "server/client/clients.h"
 #include "server/cluster/bus_settings.h"
+#include "server/cluster/claim_log.h"
 #include "server/cluster/cluster_health.h"
 #include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/isolation.h"
 #include "server/cluster/map_board.h"
-#include "server/cluster/slot_loss.h"
 #include "server/cluster/slot_ranges.h"
 #include "server/cluster/write_hold.h"
 #include "server/node/commit_gate.h"
@@ -110,7 +110,7 @@ static struct cluster_actions step_core(struct cluster_service *s, const struct 
         s->tls_first = event->config->tls_cluster;
     save_ledger(s, &todo);
     cluster_holdings_mark(s);
-    slot_loss_review(s);
+    claim_log_review(s);
     note_lease_on_recovery(s, &todo);
     cluster_obey(s, &todo);
     cluster_holdings_answer(s);
@@ -119,48 +119,53 @@ static struct cluster_actions step_core(struct cluster_service *s, const struct 
     return todo;
 }
 
+static void step_with_slots(struct cluster_service *s, struct cluster_event event, const uint8_t bits[SLOTS / 8])
+{
+    slot_t *slots = xmalloc(SLOTS * sizeof *slots);
+
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if ((bits[slot / 8] >> slot % 8 & 1) != 0)
+            slots[event.slot_count++] = (slot_t)slot;
+    event.slots = slots;
+    (void)step_core(s, &event);
+    free(slots);
+}
+
 /* Under lock, on a replica: what its primary says of slots that arrive there, before this node may be promoted. */
 static void report_arriving(struct cluster_service *s)
 {
     uint8_t bits[SLOTS / 8] = {0};
     struct buf text = {0};
-    slot_t *slots;
-    size_t count;
     bool news = repl_take_mark(s->repl, REPL_MARK_ARRIVING, &text) && slot_ranges_parse(buf_slice(&text), bits);
 
     buf_free(&text);
-    if (!news)
-        return;
-    slots = xmalloc(SLOTS * sizeof *slots);
-    for (int on = 0; on < 2; on++) {
-        count = 0;
+    for (int on = 0; on < 2 && news; on++) {
+        uint8_t changed[SLOTS / 8] = {0}, any = 0;
+
         for (unsigned slot = 0; slot < SLOTS; slot++)
             if ((bits[slot / 8] >> slot % 8 & 1) == on && cluster_slot_arriving(s->core, (slot_t)slot) != on)
-                slots[count++] = (slot_t)slot;
-        if (count > 0)
-            (void)step_core(s, &(struct cluster_event){.type = on ? CLUSTER_EVENT_ARRIVING : CLUSTER_EVENT_ABANDONED,
-                                                       .slots = slots, .slot_count = count});
+                any = changed[slot / 8] |= (uint8_t)(1U << slot % 8);
+        if (any != 0)
+            step_with_slots(s, (struct cluster_event){.type = on ? CLUSTER_EVENT_ARRIVING : CLUSTER_EVENT_ABANDONED}, changed);
     }
-    free(slots);
 }
 
-/* Likewise of slots that its primary has given up. */
-static void report_dropping(struct cluster_service *s)
+/* Likewise of the changes of its primary's claim. */
+static void report_claims(struct cluster_service *s)
 {
-    uint8_t bits[SLOTS / 8] = {0};
-    struct buf text = {0};
+    struct buf lines = {0};
 
-    if (repl_take_mark(s->repl, REPL_MARK_DROPPING, &text) && slot_ranges_parse(buf_slice(&text), bits)) {
-        slot_t *slots = xmalloc(SLOTS * sizeof *slots);
-        size_t count = 0;
+    repl_take_changes(s->repl, &lines);
+    for (struct slice rest = buf_slice(&lines); rest.size > 0;) {
+        struct slot_change change;
+        enum cluster_event_type type;
 
-        for (unsigned slot = 0; slot < SLOTS; slot++)
-            if ((bits[slot / 8] >> slot % 8 & 1) != 0)
-                slots[count++] = (slot_t)slot;
-        (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_MASTER_DROPS, .slots = slots, .slot_count = count});
-        free(slots);
+        if (!slot_ranges_next_change(&rest, &change))
+            continue;
+        type = change.is_gain ? CLUSTER_EVENT_MASTER_CLAIMS : CLUSTER_EVENT_MASTER_DROPS;
+        step_with_slots(s, (struct cluster_event){.type = type, .epoch_above = change.epoch}, change.slots);
     }
-    buf_free(&text);
+    buf_free(&lines);
 }
 
 /* Likewise of slots that SETSLOT opened there. */
@@ -192,7 +197,7 @@ static void report_data(struct cluster_service *s)
     report_holdings(s);
     if (node_is_replica(s->node)) {
         report_open(s); /* first: keys that MIGRATE has brought are no sign of a claim */
-        report_dropping(s);
+        report_claims(s);
         report_arriving(s);
     }
     do {

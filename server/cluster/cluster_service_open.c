@@ -24,13 +24,13 @@
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
 #include "server/cluster/bus_settings.h"
+#include "server/cluster/claim_log.h"
 #include "server/cluster/cluster_service_priv.h"
 #include "server/cluster/cluster_sync.h"
 #include "server/cluster/map_board.h"
 #include "server/cluster/peer_watermarks.h"
 #include "server/cluster/route.h"
 #include "server/cluster/slot_drop.h"
-#include "server/cluster/slot_loss.h"
 #include "server/cluster/write_hold.h"
 #include "server/net/tls_settings.h"
 #include "server/node/node.h"
@@ -249,7 +249,7 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
                                                         .journal = node_journal(s->node),
                                                         .dropped = on_dropped,
                                                         .forbidden = is_replica,
-                                                        .announce = slot_loss_announce_drop,
+                                                        .announce = claim_log_announce_drop,
                                                         .context = s});
     s->hold = write_hold_new(s->node, cluster_service_on_held, s);
     /* In a group and in a copy, the core says what it waits for. */

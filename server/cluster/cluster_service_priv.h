@@ -9,6 +9,7 @@
 
 #include "base/background.h"
 #include "cluster/model/syncset.h"
+#include "server/cluster/claim_log.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cluster/region_info.h"
 
@@ -39,29 +40,29 @@ struct cluster_service {
     struct region_status region;
     struct region_lag region_lag;
 
-    pthread_mutex_t lock;            /* recursive: EXEC holds it around its commands */
-    pthread_mutex_t core_lock;       /* taken after lock and slots */
-    struct cluster *core;            /* Changed under both locks, read under either */
-    struct cluster_config *put_off;  /* Under core_lock: settings for the next tick; NULL: none */
-    bool tls_first;                  /* Under lock: tls-cluster as the core knows it, which gives the order of ports in its messages */
-    bool stepping;                   /* Under lock: core_lock is held too */
-    lsn_t found_end;                 /* identity_found_end at the start */
-    bool is_unproven;                /* Under lock: since the start, this master has not served, fed a replica, or begun a history */
-    bool is_unconfirmed;             /* Under lock: likewise, but it may have served before its peers have admitted it */
-    lsn_t reported;                  /* Under lock: the log's end as the core knows it */
-    struct buf unsaved;              /* Under lock: nodes.conf that may wait; empty: nothing waits */
-    bool saves_next;                 /* Under lock: this step ends with a save, a note is not needed */
-    bool hides;                      /* Under lock: a bit of hidden is set */
-    uint8_t hidden[SLOTS / 8];       /* Under lock: slots whose keys are not listed, as another shard's */
-    uint8_t logged_slots[SLOTS / 8]; /* Under lock: this master's slots, and those whose loss it has not logged yet */
-    bool held;                       /* Under lock: the hold on writes is complete, the log's end is final */
-    bool recalls;                    /* Under lock: it has begun a recall, so that this replica can catch up */
-    bool leaving;                    /* Under lock: cluster_service_step_down */
-    uint64_t promise;                /* Under lock: of the last view of synchronous replication */
-    bool frozen;                     /* Under lock: the core has promised this node's data to a promotion or switchover */
-    bool frozen_changed;             /* Under lock: since the last report */
-    bool awaits_attempt;             /* Under lock: a client waits for the outcome of CLUSTER REGION */
-    bool promise_rose;               /* Under lock: since the last report; a candidate waits for the next one */
+    pthread_mutex_t lock;           /* recursive: EXEC holds it around its commands */
+    pthread_mutex_t core_lock;      /* taken after lock and slots */
+    struct cluster *core;           /* Changed under both locks, read under either */
+    struct cluster_config *put_off; /* Under core_lock: settings for the next tick; NULL: none */
+    bool tls_first;                 /* Under lock: tls-cluster as the core knows it, which gives the order of ports in its messages */
+    bool stepping;                  /* Under lock: core_lock is held too */
+    lsn_t found_end;                /* identity_found_end at the start */
+    bool is_unproven;               /* Under lock: since the start, this master has not served, fed a replica, or begun a history */
+    bool is_unconfirmed;            /* Under lock: likewise, but it may have served before its peers have admitted it */
+    lsn_t reported;                 /* Under lock: the log's end as the core knows it */
+    struct buf unsaved;             /* Under lock: nodes.conf that may wait; empty: nothing waits */
+    bool saves_next;                /* Under lock: this step ends with a save, a note is not needed */
+    bool hides;                     /* Under lock: a bit of hidden is set */
+    uint8_t hidden[SLOTS / 8];      /* Under lock: slots whose keys are not listed, as another shard's */
+    struct claim_log claim_log;     /* Under lock */
+    bool held;                      /* Under lock: the hold on writes is complete, the log's end is final */
+    bool recalls;                   /* Under lock: it has begun a recall, so that this replica can catch up */
+    bool leaving;                   /* Under lock: cluster_service_step_down */
+    uint64_t promise;               /* Under lock: of the last view of synchronous replication */
+    bool frozen;                    /* Under lock: the core has promised this node's data to a promotion or switchover */
+    bool frozen_changed;            /* Under lock: since the last report */
+    bool awaits_attempt;            /* Under lock: a client waits for the outcome of CLUSTER REGION */
+    bool promise_rose;              /* Under lock: since the last report; a candidate waits for the next one */
 };
 
 /* ---- cluster_obey.c; under lock, unless the service has not started or has stopped ---- */

@@ -15,4 +15,13 @@ bool slot_ranges_parse(struct slice text, uint8_t bits[SLOTS / 8]) WARN_UNUSED;
 /* Appends that text, with this separator between the ranges. */
 void slot_ranges_print(const uint8_t bits[SLOTS / 8], char separator, struct buf *out);
 
+struct slot_change {
+    bool is_gain;
+    uint64_t epoch; /* of a gain */
+    uint8_t slots[SLOTS / 8];
+};
+
+/* Cuts the first line off the text of repl_take_changes. False: that line is malformed. */
+bool slot_ranges_next_change(struct slice *lines, struct slot_change *out) WARN_UNUSED;
+
 #endif

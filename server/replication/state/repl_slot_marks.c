@@ -23,7 +23,6 @@ enum { RECENT_CHANGES_MAX = 32 }; /* far more than happen while the position of 
 static const char *const prefixes[REPL_MARKS] = {
     [REPL_MARK_ARRIVING] = "cairn-arriving ",
     [REPL_MARK_OPEN] = "cairn-open ",
-    [REPL_MARK_DROPPING] = "cairn-dropping ",
 };
 
 /* The last changes of one mark on this master. */
@@ -42,6 +41,7 @@ struct repl_marks {
         bool told; /* it has not been taken yet */
         struct buf text;
     } last[REPL_MARKS]; /* Under link.lock: what the master said last */
+    struct buf changes; /* Under link.lock: for repl_take_changes */
 
     pthread_mutex_t said_lock; /* no other lock is taken under it */
     struct recent_changes said[REPL_MARKS];
@@ -60,6 +60,7 @@ void repl_marks_close(struct repl *r)
         for (int k = 0; k < RECENT_CHANGES_MAX; k++)
             buf_free(&r->marks->said[i].ring[k].message);
     }
+    buf_free(&r->marks->changes);
     pthread_mutex_destroy(&r->marks->said_lock);
     free(r->marks);
 }
@@ -76,10 +77,8 @@ static struct slice message_at(const struct recent_changes *said, lsn_t position
     return SLICE_LITERAL("");
 }
 
-static void remember(struct repl_marks *marks, enum repl_mark which, struct slice message, lsn_t position)
+static void remember(struct repl_marks *marks, struct recent_changes *said, struct slice message, lsn_t position)
 {
-    struct recent_changes *said = &marks->said[which];
-
     pthread_mutex_lock(&marks->said_lock);
     if (!slice_equal(message_at(said, position), message)) {
         struct change *change = &said->ring[said->count++ % RECENT_CHANGES_MAX];
@@ -105,29 +104,44 @@ void repl_marks_describe(struct repl *r, lsn_t position, struct buf *out)
     pthread_mutex_unlock(&r->marks->said_lock);
 }
 
-bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, bool needed)
+/* `said` keeps the message for full syncs, and may be NULL. */
+static bool log_message(struct repl *r, struct slice message, struct recent_changes *said)
 {
-    struct buf text = {0}, message = {0};
+    struct buf text = {0};
     bool may;
 
-    if (!needed && atomic_load(&r->list.listed) == 0)
-        return false;
-    buf_append_str(&message, prefixes[which]);
-    buf_append_slice(&message, mark);
-    WORDS(&text, SLICE_LITERAL("PING"), buf_slice(&message));
+    WORDS(&text, SLICE_LITERAL("PING"), message);
     pthread_mutex_lock(&r->role.lock);
     may = repl_may_mark(r);
     if (may) {
         const lsn_t position = repl_append_mark(r, buf_slice(&text));
 
-        if (which != REPL_MARK_DROPPING)
-            remember(r->marks, which, buf_slice(&message), position);
+        if (said != NULL)
+            remember(r->marks, said, message, position);
         may = wal_write(r->wal) == OK;
     }
     pthread_mutex_unlock(&r->role.lock);
     buf_free(&text);
-    buf_free(&message);
     return may;
+}
+
+bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, bool needed)
+{
+    struct buf message = {0};
+    bool is_logged;
+
+    if (!needed && atomic_load(&r->list.listed) == 0)
+        return false;
+    buf_append_str(&message, prefixes[which]);
+    buf_append_slice(&message, mark);
+    is_logged = log_message(r, buf_slice(&message), &r->marks->said[which]);
+    buf_free(&message);
+    return is_logged;
+}
+
+bool repl_tell_change(struct repl *r, struct slice message)
+{
+    return log_message(r, message, NULL);
 }
 
 void repl_on_skipped_marks(struct repl *r, void (*repeat)(void *context), void *context)
@@ -147,10 +161,7 @@ void repl_note_mark(struct repl *r, enum repl_mark which, struct slice text)
     struct buf *kept = &r->marks->last[which].text;
 
     pthread_mutex_lock(&r->link.lock);
-    if (which == REPL_MARK_DROPPING && r->marks->last[which].told && kept->size < SLOT_MARK_BYTES_MAX) /* only a cluster takes them */
-        buf_append_byte(kept, ',');
-    else
-        buf_clear(kept);
+    buf_clear(kept);
     buf_append_slice(kept, text);
     r->marks->last[which].told = true;
     pthread_mutex_unlock(&r->link.lock);
@@ -167,6 +178,18 @@ void repl_note_mark_message(struct repl *r, struct slice message)
     }
 }
 
+static void note_change(struct repl *r, struct slice message)
+{
+    if (!slice_starts(message, REPL_CHANGE_DROPPING) && !slice_starts(message, REPL_CHANGE_CLAIMING))
+        return;
+    pthread_mutex_lock(&r->link.lock);
+    if (r->marks->changes.size > SLOT_MARK_BYTES_MAX) /* outside a cluster, nobody takes them */
+        buf_clear(&r->marks->changes);
+    buf_append_slice(&r->marks->changes, message);
+    buf_append_byte(&r->marks->changes, '\n');
+    pthread_mutex_unlock(&r->link.lock);
+}
+
 void repl_note_ping(struct repl *r, struct slice message)
 {
     repl_verify_note_ping(r, message);
@@ -174,6 +197,7 @@ void repl_note_ping(struct repl *r, struct slice message)
     repl_backup_times_note_ping(r, message);
     repl_users_note_ping(r, message);
     repl_note_mark_message(r, message);
+    note_change(r, message);
 }
 
 bool repl_take_mark(struct repl *r, enum repl_mark which, struct buf *text)
@@ -191,9 +215,18 @@ bool repl_take_mark(struct repl *r, enum repl_mark which, struct buf *text)
     return told;
 }
 
+void repl_take_changes(struct repl *r, struct buf *lines)
+{
+    pthread_mutex_lock(&r->link.lock);
+    *lines = r->marks->changes;
+    r->marks->changes = (struct buf){0};
+    pthread_mutex_unlock(&r->link.lock);
+}
+
 void repl_marks_on_new_master(struct repl *r)
 {
-    r->marks->last[REPL_MARK_OPEN].told = r->marks->last[REPL_MARK_DROPPING].told = false;
+    r->marks->last[REPL_MARK_OPEN].told = false;
+    buf_clear(&r->marks->changes);
     pthread_mutex_lock(&r->marks->said_lock);
     for (int i = 0; i < REPL_MARKS; i++)
         r->marks->said[i].count = 0;

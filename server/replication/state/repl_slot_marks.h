@@ -26,11 +26,19 @@ struct repl;
 enum repl_mark {
     REPL_MARK_ARRIVING, /* "0-5,7-7" or empty: keys arrive there by an atomic migration; said in front of them */
     REPL_MARK_OPEN,     /* slots that SETSLOT opened: cluster/ownership/inherit.h has the text */
-    REPL_MARK_DROPPING, /* "0-5": slots that it has given up. This is an event: a replica collects these, and a full sync has none */
     REPL_MARKS,
 };
 /* needed: also if no replica listens now; one that comes back later finds it in the log. False: nothing was said. */
 bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice text, bool needed) WARN_UNUSED;
+
+/* A change of the master's claim is logged in the same way. But a replica needs each one, in order, and a full sync has none. */
+#define REPL_CHANGE_DROPPING "cairn-dropping " /* "0-5": slots that it has given up */
+#define REPL_CHANGE_CLAIMING "cairn-claiming " /* "7 0-5": its config epoch, and the slots that it has gained, if any */
+/* False: nothing was logged. */
+bool repl_tell_change(struct repl *r, struct slice message) WARN_UNUSED;
+/* On a replica: moves the messages since the last call into the empty *lines, each ended by a newline. Outside bytes. */
+void repl_take_changes(struct repl *r, struct buf *lines);
+
 /* `repeat` is called when a full sync or a rewind begins, which skips earlier marks. Set it before repl_start. */
 void repl_on_skipped_marks(struct repl *r, void (*repeat)(void *context), void *context);
 /* On a replica: replaces *text by what the primary said last; false: nothing since. Outside bytes. */

@@ -38,7 +38,7 @@ static void log_open_slots(struct server *s)
 
 void async_mover_log_losses(struct server *s)
 {
-    const uint8_t *own = cluster_own_slots(server_core(s));
+    const uint8_t *own = cluster_own_claim(server_core(s)).slots;
     unsigned *logged = &s->p.cargo.logged_slots;
 
     for (unsigned i = 0; i < s->scene->cargo.count && own != NULL; i++) {

@@ -150,6 +150,43 @@ def _() -> None:
         take_over_after_unheard_move(has_keys)
 
 
+def takes_over_gained_slot(returns: bool) -> None:
+    with Network(4) as net, Cluster(4, create=False, network=net, **OPTIONS) as cluster:
+        source, target, other, replica = cluster.nodes
+        master = source if returns else target
+        net.cli("--cluster", "create", source.address, target.address, other.address, "--cluster-yes")
+        net.cli("--cluster", "add-node", replica.address, master.address, "--cluster-slave", "--cluster-master-id", cluster.id_of(master))
+        cluster.wait_ok()
+        must(source, "SET", "{b}", 1)
+        wait_caught_up(replica, master)
+        for node in (source, target, other):
+            net.cut_bus(replica, node)
+        start(cluster, source, target, (SLOT, SLOT))
+        equal(await_export(source), "success")
+        if returns:
+            wait_until(lambda: ask(target, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", cluster.id_of(source)) == "OK", 30,
+                       "the slot begins to return")
+            equal(await_export(target), "success")
+        must(master, "SET", "{b}", 2)
+        wait_caught_up(replica, master)
+        must(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+        true(int(cluster.info(replica)["cluster_my_epoch"]) > int(cluster.info(master)["cluster_my_epoch"]), "it has the greater epoch")
+        for node in (source, target, other):
+            net.cut_bus(replica, node, "del")
+        wait_until(lambda: ask(replica, "GET", "{b}") == "2" and cluster.agree(), 30, "the replica serves the slot")
+        equal(must(master, "ROLE")[0], b"slave")
+
+
+@test("a takeover lasts although only the stream has told the replica that its master has claimed a slot")
+def _() -> None:
+    takes_over_gained_slot(returns=False)
+
+
+@test("a takeover lasts although only the stream has told the replica that a slot has left its master and returned")
+def _() -> None:
+    takes_over_gained_slot(returns=True)
+
+
 @test("a migration waits for a replica of the target that could take over but is not connected, and fails if it loses its link at the end")
 def _() -> None:
     with Cluster(3, **OPTIONS) as cluster:
