@@ -36,9 +36,27 @@ static void log_open_slots(struct server *s)
     cargo_append(s, &entry);
 }
 
-void async_mover_log_losses(struct server *s)
+static void log_gains(struct server *s, struct cluster_claim claim)
 {
-    const uint8_t *own = cluster_own_claim(server_core(s)).slots;
+    unsigned *logged = &s->p.cargo.claimed_slots;
+
+    for (unsigned i = 0; i < s->scene->cargo.count; i++) {
+        const slot_t slot = s->scene->cargo.slots[i].number;
+
+        if (claim.slots == NULL || !bit_get(claim.slots, slot)) {
+            *logged &= ~(1U << i);
+        } else if ((*logged >> i & 1) == 0 && !claim.is_open && may_write(s)) {
+            if (claim.has_replicas && s->log.size > 0)
+                cargo_append(s, &(struct cargo_entry){.kind = ENTRY_CLAIM, .slot = slot, .epoch = claim.epoch});
+            *logged |= 1U << i;
+        }
+    }
+}
+
+void async_mover_log_claim(struct server *s)
+{
+    const struct cluster_claim claim = cluster_own_claim(server_core(s));
+    const uint8_t *own = claim.slots;
     unsigned *logged = &s->p.cargo.logged_slots;
 
     for (unsigned i = 0; i < s->scene->cargo.count && own != NULL; i++) {
@@ -53,10 +71,13 @@ void async_mover_log_losses(struct server *s)
     }
     if (own == NULL)
         *logged = 0;
+    log_gains(s, claim);
 }
 
 bool async_mover_receive(struct server *s, const struct cargo_entry *entry)
 {
+    if (entry->kind == ENTRY_CLAIM)
+        return tell(s, CLUSTER_EVENT_MASTER_CLAIMS, entry->slot, entry->epoch) && s->p.uplink.state == UPLINK_STREAMING;
     if (entry->kind == ENTRY_DROP)
         return tell(s, CLUSTER_EVENT_MASTER_DROPS, entry->slot, 0) && s->p.uplink.state == UPLINK_STREAMING;
     world_event(s->scene->world, s->index, &(struct cluster_event){.type = CLUSTER_EVENT_INHERIT, .bytes = buf_slice(&entry->bytes)});

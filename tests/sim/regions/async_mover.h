@@ -27,10 +27,10 @@ void async_mover_turn(struct scene *scene);
 /* Whether a move holds this master's writes to the slot. */
 bool async_mover_holds(const struct server *s, slot_t slot);
 
-/* After each step: a master logs which slots it has given up. */
-void async_mover_log_losses(struct server *s);
+/* After each step: a master logs which slots it has gained or given up. */
+void async_mover_log_claim(struct server *s);
 
-/* A replica applies an ENTRY_OPEN or an ENTRY_DROP. False if its link has ended meanwhile. */
+/* A replica applies an ENTRY_OPEN, ENTRY_DROP or ENTRY_CLAIM. False if its link has ended meanwhile. */
 bool async_mover_receive(struct server *s, const struct cargo_entry *entry);
 
 /* A replica has installed a snapshot, which carries the last ENTRY_OPEN before its position. */

@@ -44,7 +44,7 @@ void standby_log_marks(struct server *s)
     struct holder_log log;
 
     if (!s->scene->regions.is_synchronous)
-        async_mover_log_losses(s);
+        async_mover_log_claim(s);
     if (!s->p.has_role || s->p.master != NOBODY)
         return;
     log = (struct holder_log){.last = holdings_in(s, &s->log), .is_paused = s->p.pause_end != 0, .unix_ms = server_clock(s)};
@@ -176,7 +176,7 @@ static void apply_stream(struct server *s)
 
         if (!may_apply(s, entry))
             return;
-        if ((entry.kind == ENTRY_OPEN || entry.kind == ENTRY_DROP) && !async_mover_receive(s, &entry))
+        if ((entry.kind == ENTRY_OPEN || entry.kind == ENTRY_DROP || entry.kind == ENTRY_CLAIM) && !async_mover_receive(s, &entry))
             return;
         cargo_receive(s, write);
         journal_append(&s->log, write);

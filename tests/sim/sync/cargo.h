@@ -24,13 +24,14 @@ struct counter {
     uint32_t write; /* the id of the last increment; 0 with a count: only some keys of the slot are here */
 };
 
-/* What an entry of a log means. The last three kinds occur only with regions. */
+/* What an entry of a log means. The last four kinds occur only with regions. */
 struct cargo_entry {
-    enum cargo_kind { ENTRY_OTHER, ENTRY_VALUE, ENTRY_MARK, ENTRY_OPEN, ENTRY_DROP, ENTRY_HOLDINGS } kind;
+    enum cargo_kind { ENTRY_OTHER, ENTRY_VALUE, ENTRY_MARK, ENTRY_OPEN, ENTRY_DROP, ENTRY_CLAIM, ENTRY_HOLDINGS } kind;
     slot_t slot;
     struct counter value;
     uint32_t previous; /* of an increment with regions: the one that it followed */
     unsigned arriving; /* OPEN: one bit for each slot whose keys are arriving or being deleted */
+    uint64_t epoch;    /* CLAIM: the config epoch with which the master has gained the slot */
     struct buf bytes;  /* owned. MARK: the ledger; OPEN: cluster_print_open; HOLDINGS: a struct standby_mark */
 };
 
@@ -49,6 +50,7 @@ struct cargo_process {
     size_t mark; /* the position of the last mark that it has appended */
     unsigned drops_due, drops_announced, held_count;
     unsigned logged_slots; /* like the server's: one bit for each slot that it owns, or whose loss it has not logged yet */
+    unsigned claimed_slots; /* those whose gain it has logged */
     struct cargo_reply {
         slot_t slot;
         struct counter value;
