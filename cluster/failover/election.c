@@ -38,6 +38,7 @@
 #include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/logged_claim.h"
+#include "cluster/region/holder.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/quorum.h"
 #include "cluster/sync/sync_role.h"
@@ -112,6 +113,8 @@ static bool data_too_old(const struct cluster *c)
 {
     msec_t timeout = c->config.node_timeout_ms, age = c->now - c->repl_heard;
 
+    if (holder_lacks_slots(c)) /* a slot move waits for the target's replicas, but not for those in the standby */
+        return true;
     if (c->config.replica_validity_factor <= 0)
         return false;
     if (age > timeout)

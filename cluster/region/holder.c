@@ -76,6 +76,19 @@ const struct holdings *holder_own(const struct cluster *c)
     return &state_seen(c)->applied;
 }
 
+bool holder_lacks_slots(const struct cluster *c)
+{
+    const uint64_t generation = holdings_newest(holder_own(c)).generation;
+    uint8_t held[SLOT_BYTES], lacking[SLOT_BYTES];
+
+    if (generation == 0 || generation >= c->generation || c->myself->master == NULL)
+        return false;
+    holdings_slots(holder_own(c), held);
+    memcpy(lacking, c->myself->master->slots, SLOT_BYTES);
+    slot_mask_remove(lacking, held);
+    return slot_mask_count(lacking) > 0;
+}
+
 void holder_readable_slots(const struct cluster *c, uint8_t out[SLOT_BYTES])
 {
     memcpy(out, state_seen(c)->readable, SLOT_BYTES);

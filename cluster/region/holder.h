@@ -55,6 +55,9 @@ const struct holdings *holder_of(const struct cluster *c, const struct node *n);
 
 /* ---- Inside the core ---- */
 
+/* Whether this replica's data is from before the last promotion or switchover, and lacks a slot that its shard has gained since. */
+bool holder_lacks_slots(const struct cluster *c);
+
 void holder_on_event(struct cluster *c, const struct holdings_event *event);
 void holder_on_message(struct cluster *c, struct node *sender, link_t link, struct slice bytes);
 void holder_on_generation(struct cluster *c);

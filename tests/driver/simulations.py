@@ -157,6 +157,7 @@ RUNS = [
     Run("a former master that takes over again deletes the keys of its interrupted import", "--regions --seed 3228"),
     Run("a former master that learns of its successor by gossip keeps its copy", "--regions --seed 6748"),
     Run("a standby copy that lacks a moving slot is fetched again although the clocks differ", "--regions --seed 3660"),
+    Run("a lagging replica that lacks a moved slot is not elected after a switchover", "--regions --seed 1100726"),
     Run("a target whose FINISH is late does not claim slots that the source has taken back", "--moving --seed 1931"),
     Run("a replaced master that has just started claims no slot", "--moving --seed 5615"),
     Run("a source that takes its target's epoch for another import does not take the slots back", "--moving --seed 486193175"),
