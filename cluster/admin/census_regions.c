@@ -69,8 +69,11 @@ enum err census_require_current(const struct census *c)
                            "%s does not know yet that the region %s is active: name a node of that region, such as %s. If its promotion "
                            "was only a test, stop its nodes and run this command again",
                            NET_ENDPOINT_TEXT(&seed->endpoint), n->row.region, NET_ENDPOINT_TEXT(&n->endpoint));
-        if (census_node_is_rival(n) && info_text_is(census_info(n), "region_standby_nodes", "0"))
-            return err_set(ERR_INVALID, "%s is active in the region %s, which has removed %s: stop the removed node and empty it",
+        if (census_node_is_rival(n) && info_text_is(census_info(n), "region_standby_nodes", "0") &&
+            info_text_field(census_info(n), "region_dormant_standby").size == 0)
+            return err_set(ERR_INVALID,
+                           "%s is active in the region %s, which has removed %s: decide which region has the clients' data, then stop the "
+                           "other one and empty it",
                            NET_ENDPOINT_TEXT(&n->endpoint), n->row.region, NET_ENDPOINT_TEXT(&seed->endpoint));
     }
     return OK;

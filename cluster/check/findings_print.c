@@ -68,6 +68,11 @@ static bool changes_tls(struct slice info)
     return info_text_is(info, "bus_tls", "changing");
 }
 
+static bool has_dormant_standby(struct slice info)
+{
+    return info_text_field(info, "region_dormant_standby").size > 0;
+}
+
 static const struct note {
     bool (*applies)(struct slice info);
     const char *text;
@@ -75,6 +80,9 @@ static const struct note {
     {has_open_bus, "The bus is open: any server that reaches a bus port can join. Set a cluster-secret with `cairn-cluster secret`."},
     {changes_secret, "A change of the cluster-secret is not complete. Finish it with `cairn-cluster secret`."},
     {changes_tls, "The bus accepts links both with and without TLS. Finish the change with `cairn-cluster tls`."},
+    {has_dormant_standby,
+     "A standby that group-nodes lacks does not answer, but its promotion would still stop this region. List its nodes, or finish its "
+     "removal with `cairn-cluster remove --region`."},
     {0},
 };
 

@@ -42,7 +42,7 @@ static void report_rival(struct inspection *in, const struct inspected *n)
     static const struct advice both = {
         FINDING_CRITICAL,
         "If the promotion was a test, stop the promoted nodes, and then run `cairn-cluster remove --region`. "
-        "Otherwise stop the older region, and compare the cluster-secret, TLS and network of the two."};
+        "Otherwise stop the older region, and follow \"Bring the old region back\" in docs/regions.md."};
     static const struct advice waits = {FINDING_CRITICAL,
                                         "To follow the promoted region, name the waiting nodes in `cairn-cluster add`. If the promotion "
                                         "was a test, stop the promoted nodes, and run `cairn-cluster remove --region`."};

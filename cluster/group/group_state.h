@@ -54,8 +54,7 @@ struct group_core {
     uint64_t list_term; /* in which the list last changed while this process ran; 0: it has not */
     bool review_due;    /* a contact, the list or the record may have changed in this step */
 
-    bool standby_has_answered; /* since the start, although it is unlisted. See unlisted_standby.c */
-    msec_t standby_silent_at;  /* it counts as stopped then, unless it answers before */
+    msec_t standby_silent_at; /* an unlisted standby counts as stopped then, unless it answers before. See unlisted_standby.c */
 
     struct hello hello;     /* this node's */
     struct buf hello_bytes; /* and its encoding */

@@ -223,6 +223,7 @@ static bool renew_hello(struct cluster *c)
     struct buf bytes = {0};
     bool changed;
 
+    h.flags |= unlisted_standby_flags(c);
     h.copy = sync_self(c).copy;
     h.server = c->config.group.server;
     memcpy(h.name, c->config.group.name, sizeof h.name);
@@ -248,7 +249,7 @@ void group_send(struct cluster *c)
     struct group_core *g = c->group;
     bool changed = false;
 
-    if (g->review_due || record_is_new(c) || own_flags(c) != g->hello.flags) {
+    if (g->review_due || record_is_new(c) || own_flags(c) != (g->hello.flags & ~(unsigned)(HELLO_LISTS_STANDBY | HELLO_KEEPS_STANDBY))) {
         changed = renew_hello(c);
         waiting_update(c);
     }

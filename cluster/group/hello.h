@@ -13,6 +13,8 @@ enum hello_flag {
     HELLO_BOOTSTRAP = 1 << 1, /* group-bootstrap */
     HELLO_SERVES = 1 << 2,    /* a master leads, or a replica's link is up */
     HELLO_LONG_LIST = 1 << 3, /* the list has more than GROUP_NODES_MAX nodes */
+    HELLO_LISTS_STANDBY = 1 << 4,
+    HELLO_KEEPS_STANDBY = 1 << 5, /* its list lacks the standby, which has remained a member */
 };
 
 struct hello {

@@ -154,7 +154,7 @@ const char *switchover_refuses_reset(struct cluster *c)
         return "ERR this node has not joined a group";
     if (sync_region_is_ahead(c, &c->sync->own->record)) /* its term would outrank those of the active region */
         return "ERR the active region has changed, and this node has not received the activation yet";
-    if (c->region->awaits_list)
+    if (region_awaits_list(c))
         return "ERR the standby has been promoted. See group_waiting_for in INFO group";
     if (c->group->kind == GROUP_KIND_WITNESS)
         return "ERR this node is a witness and holds no data. Send SYNCSET RESET to a data node";

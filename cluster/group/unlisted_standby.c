@@ -1,12 +1,12 @@
 /*
  * unlisted_standby.c - a configuration file that lacks the standby is either old or a removal, and does not say which.
  *
- * (1) A standby that does not answer after the start is removed. That is how an operator removes one by editing the files.
- * (2) A standby that answers remains a member, until CONFIG SET gives this node a list.
+ * (1) A standby that does not answer after the start is removed, once no other node of this region lists it. That is how an operator
+ *     removes one by editing the files.
+ * (2) A standby that has answered such a node remains a member, also across restarts, until CONFIG SET gives a node a list.
  * (3) Its promotion then stops this node, but is not adopted. So neither both regions serve, nor does a removed one undo any write.
- *     This lasts across restarts.
- * (4) If it falls silent without a promotion, it has been stopped for its removal, or the link is cut. It is then left out of all
- *     reports, as if it had been removed, but (3) still applies until the next start.
+ * (4) If it falls silent without a promotion, it has been stopped for its removal, or the link is cut. It is then dormant: nothing
+ *     reports it as missing, but (3) still applies.
  */
 #include "cluster/group/unlisted_standby.h"
 
@@ -41,30 +41,57 @@ static bool standby_answers(const struct cluster *c)
     return false;
 }
 
+/* The flags of the other nodes of this region that answer. */
+static unsigned neighbours_flags(const struct cluster *c)
+{
+    unsigned flags = 0;
+
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (!node_is_standby(n) && contact_is_listed(c, n) && contact_leads_to(c, contact_of(c, n), n))
+            flags |= contact_of(c, n)->hello.flags;
+    }
+    return flags;
+}
+
+static void set_fate(struct cluster *c, enum standby_fate fate)
+{
+    if (c->region->standby_fate != fate)
+        cluster_changed_durable(c);
+    c->region->standby_fate = fate;
+}
+
 void unlisted_standby_review(struct cluster *c)
 {
-    struct group_core *g = c->group;
     struct region_state *r = c->region;
+    msec_t *silent_at = &c->group->standby_silent_at;
     const bool is_lacking = list_lacks_standby(c), answers = standby_answers(c);
+    const unsigned neighbours = neighbours_flags(c);
 
-    if (r->awaits_list && !is_lacking) {
-        r->awaits_list = false;
-        cluster_changed_durable(c);
-    }
-    g->standby_has_answered = is_lacking && (g->standby_has_answered || answers || r->awaits_list);
-    if (!is_lacking || answers || r->awaits_list || g->standby_silent_at == 0 || (!c->ok && !r->standby_is_dormant))
-        g->standby_silent_at = c->now + SILENCE_MS;
-    r->standby_is_dormant = g->standby_has_answered && c->now >= g->standby_silent_at;
-    r->standby_is_unlisted = is_lacking && (g->standby_has_answered || c->now < g->standby_silent_at);
+    if (!is_lacking)
+        set_fate(c, STANDBY_UNDECIDED);
+    else if (r->standby_fate == STANDBY_UNDECIDED && (answers || (neighbours & HELLO_KEEPS_STANDBY) != 0))
+        set_fate(c, STANDBY_KEPT);
+    if (!is_lacking || answers || *silent_at == 0 ||
+        (r->standby_fate == STANDBY_UNDECIDED && (!c->ok || (neighbours & HELLO_LISTS_STANDBY) != 0)))
+        *silent_at = c->now + SILENCE_MS;
+    r->standby_is_unlisted = is_lacking && (r->standby_fate != STANDBY_UNDECIDED || c->now < *silent_at);
+    r->standby_is_dormant = r->standby_fate == STANDBY_KEPT && c->now >= *silent_at;
+}
+
+unsigned unlisted_standby_flags(const struct cluster *c)
+{
+    return (contact_lists_standby(c) ? HELLO_LISTS_STANDBY : 0) | (c->region->standby_fate != STANDBY_UNDECIDED ? HELLO_KEEPS_STANDBY : 0);
 }
 
 bool unlisted_standby_defers(struct cluster *c, const char *sender, const struct sync_record *record)
 {
     if (!sync_region_is_ahead(c, record) || !adoption_needs_list(c, sender))
         return false;
-    if (!c->region->awaits_list) {
-        c->region->awaits_list = c->state_due = c->group->review_due = true;
-        cluster_changed_durable(c);
+    if (!region_awaits_list(c)) {
+        set_fate(c, STANDBY_PROMOTED);
+        c->state_due = c->group->review_due = true;
         sync_stand_down(c, "the standby has been promoted");
     }
     return true;

@@ -193,7 +193,9 @@ static void explain_mistake(const struct cluster *c, const struct contact *k, st
     else if (has_joined && !group_includes(c, &k->hello) && mismatch.kind != OBSTACLE_NAME)
         buf_append_format(out, "%s is in group-nodes, but it belongs to another group with the same name.", NAME(&k->address));
     else if (has_joined && (removal_has(c, k->id) || removal_has_standby(c)) && sync_region_is_ahead(c, &k->hello.record))
-        buf_append_format(out, "%s is in group-nodes, but it was removed and has been promoted. Stop it and empty its directory.",
+        buf_append_format(out,
+                          "%s is in group-nodes, but it was removed and has been promoted. Decide which region has the clients' data, "
+                          "then stop the other one and empty its directories.",
                           NAME(&k->address));
     else if (has_joined && node_is_standby(c->myself) && contact_node(c, k) == membership_master(c) && mismatch.kind == OBSTACLE_LIST &&
              !contact_is_listed_by(&k->hello, c->myself))
@@ -238,7 +240,7 @@ static void explain_group(const struct cluster *c, struct buf *out)
         buf_append_str(out, "This node is not in group-nodes, and has been removed from the group. It can be stopped.");
         return;
     }
-    if (c->region->awaits_list) {
+    if (region_awaits_list(c)) {
         buf_append_str(out,
                        "The standby has been promoted, but its nodes are missing from this node's group-nodes. To follow them, list "
                        "them. To go on without them, stop them and run cairn-cluster remove --region.");

@@ -331,7 +331,8 @@ static bool has_authority(struct cluster *c, const char *sender, struct authors 
     if (c->now - c->region->warned_at >= WARN_EVERY_MS) {
         c->region->warned_at = c->now;
         action_log(c, LOG_WARNING,
-                   "Ignoring a promotion of removed nodes, which node %.40s has announced. Stop it and empty its data directory", sender);
+                   "Ignoring a promotion of removed nodes, which node %.40s has announced. Stop the region that the clients do not use",
+                   sender);
     }
     return false;
 }

@@ -41,6 +41,8 @@ struct region_status {
     bool standby;                     /* this node is a standby node */
     unsigned standby_nodes;           /* in the whole cluster, this node included */
     unsigned standby_copies;          /* those of them that replicate this node's shard, whether they are up or not */
+    /* The name of a group's standby that is unlisted and silent, or "". Its nodes are counted above, because it may be promoted. */
+    char dormant[CLUSTER_REGION_SIZE];
 };
 
 struct region_status region_status(const struct cluster *c);

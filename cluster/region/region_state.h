@@ -29,6 +29,9 @@ struct removals {
     uint64_t changes; /* since the start */
 };
 
+/* Of a standby that a group's list lacks. In nodes.conf: never renumber. */
+enum standby_fate { STANDBY_UNDECIDED, STANDBY_KEPT, STANDBY_PROMOTED };
+
 struct region_state {
     struct holdings_state *holdings; /* owned */
 
@@ -47,8 +50,8 @@ struct region_state {
     struct buf deferred; /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
     bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
-    bool awaits_list;         /* and that standby has been promoted; in nodes.conf */
-    bool standby_is_dormant;  /* or it has fallen silent, and is left out of all reports */
+    bool standby_is_dormant;  /* and that standby has fallen silent */
+    enum standby_fate standby_fate;
 
     struct promotion_state *promotion; /* owned */
 };
@@ -59,10 +62,15 @@ static inline const char *region_active(const struct cluster *c)
     return c->region->activation.region;
 }
 
+static inline bool region_awaits_list(const struct cluster *c)
+{
+    return c->region->standby_fate == STANDBY_PROMOTED;
+}
+
 /* Whether this node has heard of a promotion that it has neither adopted nor rejected. It serves nothing meanwhile. */
 static inline bool region_is_undecided(const struct cluster *c)
 {
-    return c->region->deferred.size > 0 || c->region->awaits_list;
+    return c->region->deferred.size > 0 || region_awaits_list(c);
 }
 
 static inline bool region_has_bug(const struct cluster *c, unsigned bug)

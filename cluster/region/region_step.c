@@ -47,8 +47,8 @@ void region_print(const struct cluster *c, struct buf *out)
     activation_print(&c->region->activation, out);
     if (c->region->displaced)
         buf_append_str(out, " displaced 1");
-    if (c->region->awaits_list)
-        buf_append_str(out, " awaitsList 1");
+    if (c->region->standby_fate != STANDBY_UNDECIDED)
+        buf_append_format(out, " unlistedStandby %d", c->region->standby_fate);
     promotion_print(c, out);
 }
 
@@ -59,8 +59,9 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
         c->generation = c->region->activation.generation;
     } else if (slice_equal(name, SLICE_LITERAL("displaced"))) {
         *good = c->region->displaced = c->generation > 1 && slice_equal(text, SLICE_LITERAL("1"));
-    } else if (slice_equal(name, SLICE_LITERAL("awaitsList"))) {
-        *good = c->region->awaits_list = cluster_is_group(c) && c->generation > 0 && slice_equal(text, SLICE_LITERAL("1"));
+    } else if (slice_equal(name, SLICE_LITERAL("unlistedStandby"))) {
+        c->region->standby_fate = slice_equal(text, SLICE_LITERAL("2")) ? STANDBY_PROMOTED : STANDBY_KEPT;
+        *good = cluster_is_group(c) && c->generation > 0;
     } else if (slice_equal(name, SLICE_LITERAL("attempts"))) {
         *good = promotion_parse(c, text);
     } else {
@@ -162,12 +163,15 @@ struct region_status region_status(const struct cluster *c)
     struct region_status status = {
         .generation = c->generation,
         .standby = node_is_standby(c->myself),
-        .standby_nodes = c->region->standby_is_dormant ? 0 : c->standby_count,
-        .standby_copies = c->region->standby_is_dormant ? 0 : standby_copies(c),
+        .standby_nodes = c->standby_count,
+        .standby_copies = standby_copies(c),
     };
 
     memcpy(status.name, c->myself->region, sizeof status.name);
     memcpy(status.active, region_active(c), sizeof status.active);
+    for (size_t i = 1; i < c->node_count && c->region->standby_is_dormant; i++)
+        if (node_is_standby(c->nodes[i]) && c->nodes[i]->region[0] != '\0')
+            memcpy(status.dormant, c->nodes[i]->region, sizeof status.dormant);
     return status;
 }
 
@@ -180,7 +184,8 @@ void region_report(struct cluster *c)
 {
     struct region_status status = region_status(c), *last = &c->region->reported, *copy;
 
-    if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies)
+    if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies &&
+        strcmp(status.dormant, last->dormant) == 0)
         return;
     if (!is_same_role(&status, last) && status.generation > 0)
         action_log(c, LOG_NOTICE, "Region %s is active in generation %" PRIu64 ". This node is %s", status.active, status.generation,

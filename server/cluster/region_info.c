@@ -23,7 +23,7 @@ static bool has_lag(struct cluster_service *s, const struct region_status *statu
     const struct cluster_map *map;
     bool has_slots = false;
 
-    if (status->standby_nodes == 0 || status->standby != node_is_replica(s->node))
+    if (status->standby_nodes == 0 || status->dormant[0] != '\0' || status->standby != node_is_replica(s->node))
         return false;
     map = cluster_service_map(s);
     for (unsigned slot = 0; map != NULL && slot < SLOTS && !has_slots; slot++)
@@ -93,6 +93,7 @@ void region_info_write(void *node, struct buf *out)
     struct cluster_service *s = node_bus(node);
     const struct region_status status = cluster_service_region(s);
     const char *role = status.standby ? "standby" : "active";
+    const bool is_dormant = status.dormant[0] != '\0';
     struct region_lag lag;
 
     if (rehearsal_is_on(node) || status.name[0] != '\0') /* tools must see it while the data is loading, too */
@@ -101,9 +102,11 @@ void region_info_write(void *node, struct buf *out)
         return;
     buf_append_format(out, "region_name:%s\r\nregion_role:%s\r\n", status.name, status.generation != 0 ? role : "undecided");
     buf_append_format(out, "region_active:%s\r\nregion_generation:%" PRIu64 "\r\n", status.active, status.generation);
-    buf_append_format(out, "region_standby_nodes:%u\r\n", status.standby_nodes);
+    if (is_dormant)
+        buf_append_format(out, "region_dormant_standby:%s\r\n", status.dormant);
+    buf_append_format(out, "region_standby_nodes:%u\r\n", is_dormant ? 0 : status.standby_nodes);
     cluster_service_read(s, write_reachable, out);
-    buf_append_format(out, "region_standby_copies:%u\r\n", status.standby_copies);
+    buf_append_format(out, "region_standby_copies:%u\r\n", is_dormant ? 0 : status.standby_copies);
     buf_append_format(out, "region_last_write_offset:%" PRIu64 "\r\n", wal_last_change(node_wal(node)));
     lag = lag_update(s, &status);
     if (status.standby)

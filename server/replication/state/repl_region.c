@@ -72,7 +72,7 @@ void repl_region_tick(struct repl *r)
 
     if (!atomic_load(&r->region->is_reported))
         return;
-    if (repl_region(r).standby_nodes > 0)
+    if (repl_region(r).standby_nodes > 0 && repl_region(r).dormant[0] == '\0')
         bytes_max = config_int(node_config(r->node), "region-log-retention-bytes");
     wal_standby_retention_set(r->wal, repl_region_log_needed(r), (uint64_t)bytes_max);
 }

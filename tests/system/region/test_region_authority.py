@@ -148,6 +148,23 @@ def waits_across_restart() -> None:
         wait_until(lambda: any(ask(node, "SET", "key", "east") == "OK" for node in r.east), 60, "the east serves")
 
 
+@test("an unlisted standby that is stopped is no finding of check, and remove --region ends its authority", seconds=240)
+def dormant_standby() -> None:
+    with RegionGroup() as r:
+        r.settle()
+        r.kill(r.east)
+        start_with_files_from_before_standby(r, r.east)
+        wait_until(lambda: all(node.state()["group_standby_unlisted"] == "1" for node in r.east), 60, "the east hears the standby")
+        r.kill(r.west)
+        wait_until(lambda: all(node.state().get("region_dormant_standby") == "west" for node in r.east), 60, "the standby is dormant")
+        equal({(node.state()["region_standby_nodes"], node.state()["group_standby_unlisted"]) for node in r.east}, {("0", "0")})
+        report = r.east[0].tool("check", r.east[0].address).stdout
+        true("finish its removal" in report and "WARNING standby" not in report, report)
+        tool("remove", r.east[0].address, "--region", "west")
+        wait_until(lambda: all("region_dormant_standby" not in node.state() for node in r.east), 60, "no standby is dormant")
+        true(any("will not stop this one" in node.log_tail(1000) for node in r.east), "the east has removed the standby")
+
+
 @test("a group names the standby nodes that refuse its cluster-secret", seconds=240)
 def refused_secret() -> None:
     with RegionGroup(cluster_secret="the-first-secret-of-this-group") as r:

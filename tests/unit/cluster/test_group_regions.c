@@ -307,7 +307,7 @@ static void assert_east_is_alone(void)
     for (unsigned host = A; host < D; host++) {
         ck_assert_str_eq(net_report(&net, host).waiting_for, "");
         ck_assert(net_report(&net, host).node_count == 3 && !net_report(&net, host).standby_is_unlisted);
-        ck_assert_uint_eq(region_status(net.hosts[host].core).standby_nodes, 0);
+        ck_assert_str_eq(region_status(net.hosts[host].core).dormant, "west");
     }
 }
 
@@ -361,10 +361,27 @@ START_TEST(old_list__keeps_a_running_standby_whose_later_promotion_stops_the_reg
     activate(F, E);
     net_run(&net, SETTLE_MS);
     ck_assert(east_serves());
+    restart_without_standby(_i == 0 ? "b" : "abc");
+    net_run(&net, SETTLE_MS);
     assert_east_is_alone();
     net.is_cut = NULL;
     net_run(&net, SETTLE_MS);
     assert_east_awaits_list();
+}
+END_TEST
+
+START_TEST(old_list__of_one_node_does_not_remove_a_standby_that_the_others_list_or_keep)
+{
+    start("abcdef");
+    if (_i == 1)
+        restart_without_standby("ac");
+    net.is_cut = is_between_regions;
+    restart_without_standby("b");
+    net_run(&net, SETTLE_MS);
+    activate(F, E);
+    net.is_cut = NULL;
+    net_run(&net, SETTLE_MS);
+    ck_assert(!east_serves() && net.hosts[E].view.leading);
 }
 END_TEST
 
@@ -397,7 +414,7 @@ START_TEST(edited_list__removes_a_standby_that_does_not_answer_after_the_start)
 }
 END_TEST
 
-START_TEST(edited_list__removes_a_standby_that_is_stopped_after_the_start)
+START_TEST(edited_list__hides_a_standby_that_is_stopped_after_the_start)
 {
     start("abcdef");
     restart_without_standby("abc");
@@ -466,10 +483,11 @@ int main(void)
     tcase_add_test(tests, activation__does_not_let_a_master_lead_that_has_lost_its_data_since_it_was_chosen);
     tcase_add_test(tests, old_list__stops_the_old_region_until_one_of_its_nodes_lists_the_standby);
     tcase_add_loop_test(tests, activation__reaches_an_old_region_whose_new_list_lacks_the_promoted_master, 0, 2);
-    tcase_add_test(tests, old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region);
+    tcase_add_loop_test(tests, old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region, 0, 2);
+    tcase_add_loop_test(tests, old_list__of_one_node_does_not_remove_a_standby_that_the_others_list_or_keep, 0, 2);
     tcase_add_test(tests, old_list__set_again_while_the_node_runs_removes_the_promoted_standby);
     tcase_add_test(tests, edited_list__removes_a_standby_that_does_not_answer_after_the_start);
-    tcase_add_test(tests, edited_list__removes_a_standby_that_is_stopped_after_the_start);
+    tcase_add_test(tests, edited_list__hides_a_standby_that_is_stopped_after_the_start);
     tcase_add_loop_test(tests, removal__of_the_standby_covers_nodes_that_joined_it_during_a_test, 0, 2);
     tcase_add_test(tests, removal__of_the_standby_ends_when_a_new_one_is_added);
     return suite_run("group_regions", tests);
