@@ -225,15 +225,29 @@ static void explain_node(const struct cluster *c, const struct group_report_node
                           NAME(n->address));
 }
 
+/* A node finds itself by a link like any other, so a bad certificate hides it too. */
+static void explain_misplacement(const struct cluster *c, struct buf *out)
+{
+    const struct contact *own = contact_of(c, c->myself);
+
+    if (own != NULL && own->has_refused)
+        buf_append_format(out,
+                          "This node's link to its own address %s is refused. Check its certificate, its TLS settings and its "
+                          "cluster-secret. See bus_last_auth_failure in its INFO.",
+                          NAME(&own->address));
+    else
+        buf_append_str(out,
+                       "This node does not find itself at its former address or in group-nodes. If it has moved, list its address. "
+                       "If it is a clone, empty its directory.");
+}
+
 static void explain_group(const struct cluster *c, struct buf *out)
 {
     struct buf mistake = {0};
     struct group_report r;
 
     if (self_check_is_misplaced(c)) {
-        buf_append_str(out,
-                       "This node does not find itself at its former address or in group-nodes. If it has moved, list its address. "
-                       "If it is a clone, empty its directory.");
+        explain_misplacement(c, out);
         return;
     }
     if (membership_has_ended(c, c->myself)) {

@@ -158,6 +158,20 @@ def _() -> None:
             master = group.fail_over()
 
 
+@test("a node that returns with a certificate that it does not trust names the refusal, and is not taken for a clone")
+def _() -> None:
+    group = Group(**certificates.certificate(tls_cluster="yes", tls_replication="yes"))
+    for node in group.nodes:
+        node.options["tls_port"] = free_port()
+    with group:
+        node, other = group.replicas()[0], certificates.certificate()
+        node.kill()
+        node.options.update(tls_cert_file=other["tls_cert_file"], tls_key_file=other["tls_key_file"])
+        node.start()
+        wait_until(lambda: "Check its certificate" in node.state()["group_waiting_for"], 60, "the node names its certificate")
+        wait_until(lambda: "refuse each other" in group.master().state()["group_waiting_for"], 60, "the master names the refusal")
+
+
 @test("a group with a password and with TLS on the bus and for replication hands over when its master is stopped")
 def _() -> None:
     group = Group(requirepass="secret", shutdown_on_sigterm="failover", shutdown_timeout=60, cluster_node_timeout=15000,
