@@ -390,8 +390,9 @@ static void take_over(struct cluster *c, bool by_force)
     resign_on_takeover(c);
     manual_reset(c);
     arrival_found(c);
+    logged_claim_apply_losses(c);
     if (by_force)
-        logged_claim_apply(c);
+        logged_claim_apply_gains(c);
     role_promote(c);
     goes_on = old->open_count > 0;
     basis = goes_on ? old->claim_basis : 0;

@@ -13,44 +13,72 @@
 
 void logged_claim_add(struct cluster *c, const slot_t *slots, size_t count, uint64_t epoch)
 {
+    struct logged_claim *logged = &c->ownership->inherit.logged;
+
     if (c->myself->master == NULL || epoch > CODEC_EPOCH_MAX)
         return;
     epoch_hear(c, epoch);
-    c->ownership->inherit.logged_epoch = epoch;
-    for (size_t i = 0; i < count; i++)
-        bit_set(c->ownership->inherit.logged, slots[i]);
+    logged->epoch = epoch;
+    for (size_t i = 0; i < count; i++) {
+        bit_set(logged->gained, slots[i]);
+        bit_clear(logged->lost, slots[i]);
+    }
 }
 
 void logged_claim_remove(struct cluster *c, const slot_t *slots, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
-        bit_clear(c->ownership->inherit.logged, slots[i]);
+    struct logged_claim *logged = &c->ownership->inherit.logged;
+
+    if (logged->epoch == 0 && c->myself->master != NULL)
+        logged->epoch = c->myself->master->config_epoch;
+    for (size_t i = 0; i < count && logged->epoch != 0; i++) {
+        bit_clear(logged->gained, slots[i]);
+        bit_set(logged->lost, slots[i]);
+    }
 }
 
 void logged_claim_forget(struct cluster *c)
 {
-    if (c->ownership->inherit.logged_epoch != 0)
-        memset(c->ownership->inherit.logged, 0, SLOT_BYTES);
-    c->ownership->inherit.logged_epoch = 0;
+    if (c->ownership->inherit.logged.epoch != 0)
+        c->ownership->inherit.logged = (struct logged_claim){0};
 }
 
-static bool is_masters(const struct cluster *c, slot_t slot)
+/* A master takes a greater epoch to get a slot back. If the bus has shown one, the bus is ahead. */
+static bool is_current(const struct cluster *c)
 {
-    return bit_get(c->ownership->inherit.logged, slot) && ledger_slot_state(c, slot) == LEDGER_PLAIN &&
-           (c->owner[slot] == NULL || c->owner[slot]->config_epoch < c->ownership->inherit.logged_epoch);
+    const struct node *master = c->myself->master;
+
+    return node_is_master(master) && !node_is_standby(master) && c->ownership->inherit.logged.epoch >= master->config_epoch;
+}
+
+void logged_claim_apply_losses(struct cluster *c)
+{
+    for (unsigned s = 0; s < SLOTS && is_current(c); s++)
+        if (bit_get(c->ownership->inherit.logged.lost, s) && c->owner[s] == c->myself->master &&
+            ledger_slot_state(c, (slot_t)s) == LEDGER_PLAIN)
+            slots_set_unclaimed(c, (slot_t)s, true);
+}
+
+/* If the bus shows the master as the owner with the logged epoch, it may also know already that the slot has been passed on. */
+static bool is_gained(const struct cluster *c, slot_t slot)
+{
+    const struct logged_claim *logged = &c->ownership->inherit.logged;
+
+    return bit_get(logged->gained, slot) && ledger_slot_state(c, slot) == LEDGER_PLAIN &&
+           (c->owner[slot] == NULL || c->owner[slot]->config_epoch < logged->epoch);
 }
 
 /* The claim is open, because the master may have passed a slot on since. It yields only to epochs above the master's. */
-void logged_claim_apply(struct cluster *c)
+void logged_claim_apply_gains(struct cluster *c)
 {
     struct node *master = c->myself->master;
     uint8_t slots[SLOT_BYTES] = {0};
-    uint64_t basis = c->ownership->inherit.logged_epoch;
+    uint64_t basis = c->ownership->inherit.logged.epoch;
 
-    if (!node_is_master(master) || node_is_standby(master) || basis <= master->config_epoch)
+    if (!is_current(c))
         return;
     for (unsigned s = 0; s < SLOTS; s++) {
-        if (is_masters(c, (slot_t)s))
+        if (is_gained(c, (slot_t)s))
             bit_set(slots, s);
         else if (c->owner[s] == master && bit_get(c->claimed, s)) /* there is one claim at a time, and this part is in more doubt */
             basis = master->claim_basis;

@@ -1,7 +1,7 @@
 /*
  * logged_claim.h - what a replica knows of its master's claim from the replication stream, which may be ahead of the bus.
  *
- * An election corrects an outdated view, because the voters refuse it. CLUSTER FAILOVER TAKEOVER asks nobody, so it relies on this.
+ * The table of slots follows the bus, where a delayed message can undo what the stream has said. So this is kept apart until a takeover.
  */
 #ifndef CAIRN_CLUSTER_OWNERSHIP_LOGGED_CLAIM_H
 #define CAIRN_CLUSTER_OWNERSHIP_LOGGED_CLAIM_H
@@ -17,7 +17,10 @@ void logged_claim_remove(struct cluster *c, const slot_t *slots, size_t count);
 /* A full sync skips a part of the stream. */
 void logged_claim_forget(struct cluster *c);
 
-/* Before a takeover without votes: gives the master the slots of which the bus has not told yet, as an open claim (claim.h). */
-void logged_claim_apply(struct cluster *c);
+/* Before any takeover: marks the slots that the master has given up as unclaimed. */
+void logged_claim_apply_losses(struct cluster *c);
+
+/* Before a takeover without voters, who would correct this node: gives the master the slots that it has gained, as an open claim. */
+void logged_claim_apply_gains(struct cluster *c);
 
 #endif

@@ -28,8 +28,10 @@ struct ownership_state {
         unsigned migrating_count, importing_count;
         uint8_t taken[SLOT_BYTES];
         uint64_t taken_epoch;
-        uint8_t logged[SLOT_BYTES]; /* see logged_claim.h */
-        uint64_t logged_epoch;
+        struct logged_claim { /* see logged_claim.h */
+            uint8_t gained[SLOT_BYTES], lost[SLOT_BYTES];
+            uint64_t epoch; /* 0: nothing is known */
+        } logged;
     } inherit;
 };
 

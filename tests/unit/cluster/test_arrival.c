@@ -220,6 +220,49 @@ START_TEST(arrival__that_ends_after_the_master_has_stepped_down_gives_it_no_slot
 }
 END_TEST
 
+static void log_gain(struct shard *s, slot_t slot, uint64_t epoch)
+{
+    lab_step(&s->l, &(struct cluster_event){.type = CLUSTER_EVENT_MASTER_CLAIMS, .slots = &slot, .slot_count = 1, .epoch_above = epoch});
+}
+
+/* _i: the master's epoch as the bus has shown it. */
+START_TEST(logged_claim__gives_a_takeover_the_gained_slot_unless_the_bus_is_ahead)
+{
+    struct shard s;
+
+    scene_open_shard(&s);
+    scene_copy(&s);
+    s.a->config_epoch = s.a->current_epoch = (uint64_t)_i;
+    lab_say(&s.l, s.a, CODEC_PING);
+    log_gain(&s, 5001, 5);
+    scene_take_over(&s);
+    ck_assert_ptr_eq(s.l.core->owner[5001], _i <= 5 ? s.l.core->myself : lab_node(&s.l, s.b));
+    ck_assert_uint_gt(s.l.core->myself->config_epoch, 5);
+    lab_close(&s.l);
+}
+END_TEST
+
+/* _i: whether the slot has come from another shard before. */
+START_TEST(logged_claim__keeps_a_loss_that_a_delayed_message_of_the_master_contradicts)
+{
+    const slot_t slot = _i == 0 ? 5000 : 5001;
+    struct shard s;
+
+    scene_open_shard(&s);
+    scene_copy(&s);
+    if (_i == 1) {
+        log_gain(&s, slot, 5);
+        s.a->config_epoch = s.a->current_epoch = 5;
+    }
+    scene_slot(&s.l, CLUSTER_EVENT_MASTER_DROPS, slot);
+    scene_claims(s.a, 0, slot);
+    lab_say(&s.l, s.a, CODEC_PING);
+    scene_take_over(&s);
+    ck_assert_ptr_null(s.l.core->owner[slot]);
+    lab_close(&s.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -234,5 +277,7 @@ int main(void)
     tcase_add_test(tests, dropping__a_promoted_replica_goes_on_with_what_its_master_began);
     tcase_add_test(tests, dropping__a_promoted_replica_retains_the_keys_while_their_new_owner_is_failing);
     tcase_add_test(tests, arrival__a_promoted_replica_claims_what_its_master_had_and_the_source_has_given_up);
+    tcase_add_loop_test(tests, logged_claim__gives_a_takeover_the_gained_slot_unless_the_bus_is_ahead, 4, 7);
+    tcase_add_loop_test(tests, logged_claim__keeps_a_loss_that_a_delayed_message_of_the_master_contradicts, 0, 2);
     return suite_run("arrival", tests);
 }
