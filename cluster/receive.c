@@ -193,6 +193,8 @@ static void forget(struct cluster *c, const struct node *sender, const struct co
 
     if (n == NULL || n == c->myself || n == sender || n == c->myself->master || node_is(n, NODE_HANDSHAKE))
         return;
+    if (n->was_banned && c->now + ttl - BLACKLIST_TTL_MS <= n->joined) /* the MEET is newer than that request */
+        return;
     action_log(c, LOG_NOTICE, "Forgot node %.40s at the request of node %.40s", n->id, sender->id);
     handshake_forget(c, n->id, ttl);
     removal_add(c, n);

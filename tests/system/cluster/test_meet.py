@@ -46,3 +46,21 @@ def _() -> None:
         finally:
             peer.resume()
         wait_until(lambda: peer_id in cluster.table(joining) and cluster.id_of(joining) in cluster.table(peer), 30, "both know each other")
+
+
+@test("a node that is met again just after CLUSTER FORGET stays a member")
+def _() -> None:
+    if subject_is_redis():
+        skip("Redis 7.2 forgets it again")
+    with Cluster(3, cluster_node_timeout=1000) as cluster:
+        members, node = list(cluster.nodes), cluster.add_server(cluster_node_timeout=1000)
+        node_id = cluster.id_of(node)
+        must(node, "CLUSTER", "MEET", "127.0.0.1", members[0].port)
+        wait_until(lambda: all(node_id in cluster.table(member) for member in members), 30, "all know the node")
+        for member in members:
+            must(member, "CLUSTER", "FORGET", node_id)
+        must(node, "CLUSTER", "RESET", "SOFT")
+        must(node, "CLUSTER", "MEET", "127.0.0.1", members[1].port)
+        wait_until(lambda: node_id in cluster.table(members[1]), 30, "the second handshake")
+        time.sleep(1.5)  # the other members repeat their request in each PING
+        equal(node_id in cluster.table(members[1]), True)
