@@ -15,6 +15,7 @@
 #include "cluster/identity/self_check.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
+#include "cluster/ownership/logged_claim.h"
 #include "cluster/region/removal.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
@@ -149,8 +150,10 @@ static void admit(struct cluster *c, struct node *n, const struct identity_note 
 
     if (is_new && leads_to_admitted(n->out))
         link_close(c, n->out);
-    if (is_new && k->note.run != 0 && n == c->myself->master)
+    if (is_new && k->note.run != 0 && n == c->myself->master) {
         action_add(c, CLUSTER_MASTER_BACK);
+        logged_claim_forget(c);
+    }
     if (has_flag(note, IDENTITY_CONFIRMED) && watermark_compare(&note->own, &k->highest) > 0) {
         k->highest = note->own;
         if (is_new || !has_flag(&k->note, IDENTITY_CONFIRMED))

@@ -14,7 +14,7 @@ void logged_claim_add(struct cluster *c, const slot_t *slots, size_t count, uint
 /* The master has logged that it no longer claims these slots. */
 void logged_claim_remove(struct cluster *c, const slot_t *slots, size_t count);
 
-/* A full sync skips a part of the stream. */
+/* A full sync skips a part of the stream, and a master that has crashed may not have logged its last change. */
 void logged_claim_forget(struct cluster *c);
 
 /* Before any takeover: marks the slots that the master has given up as unclaimed. */
