@@ -49,7 +49,7 @@ struct cargo {
 struct cargo_process {
     size_t mark; /* the position of the last mark that it has appended */
     unsigned drops_due, drops_announced, held_count;
-    unsigned logged_slots; /* like the server's: one bit for each slot that it owns, or whose loss it has not logged yet */
+    unsigned logged_slots;  /* like the server's: one bit for each slot that it owns, or whose loss it has not logged yet */
     unsigned claimed_slots; /* those whose gain it has logged */
     struct cargo_reply {
         slot_t slot;
