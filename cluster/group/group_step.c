@@ -133,6 +133,12 @@ bool group_takes_message(struct cluster *c, struct link *l, const struct codec_h
         on_hello(c, l, header, hello);
         return true;
     }
+    /* A former region that this one has removed learns the record from the hellos, and cannot go on without the activation. */
+    if (sender == NULL && header->type == CODEC_PING && link_is_inbound(l) && c->generation > 1 && header->generation != 0 &&
+        header->generation < c->generation) {
+        adoption_offer(c, l);
+        return true;
+    }
     /* Without an answer, a cluster's MEET never completes. A node that has only just joined dials again at its next tick. */
     if (sender == NULL || sender == c->myself || (!link_is_inbound(l) && sender != l->node)) {
         link_close(c, l);

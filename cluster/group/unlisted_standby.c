@@ -41,6 +41,15 @@ static bool standby_answers(const struct cluster *c)
     return false;
 }
 
+/* This region has been promoted with a list that lacked the former active nodes, which is no decision to remove them. */
+static bool standby_was_active(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (node_is_standby(c->nodes[i]) && c->nodes[i]->is_unlisted_witness)
+            return true;
+    return false;
+}
+
 /* The flags of the other nodes of this region that answer. */
 static unsigned neighbours_flags(const struct cluster *c)
 {
@@ -71,7 +80,7 @@ void unlisted_standby_review(struct cluster *c)
 
     if (!is_lacking)
         set_fate(c, STANDBY_UNDECIDED);
-    else if (r->standby_fate == STANDBY_UNDECIDED && (answers || (neighbours & HELLO_KEEPS_STANDBY) != 0))
+    else if (r->standby_fate == STANDBY_UNDECIDED && (answers || standby_was_active(c) || (neighbours & HELLO_KEEPS_STANDBY) != 0))
         set_fate(c, STANDBY_KEPT);
     if (!is_lacking || answers || *silent_at == 0 ||
         (r->standby_fate == STANDBY_UNDECIDED && (!c->ok || (neighbours & HELLO_LISTS_STANDBY) != 0)))

@@ -257,8 +257,10 @@ START_TEST(activation__stops_an_old_region_that_is_no_longer_listed)
     start("abc");
     ck_assert(net.hosts[E].view.leading && net.hosts[E].view.record.witness_count == 3);
     ck_assert(!net.hosts[A].view.leading && !net.hosts[B].view.leading);
+    for (unsigned host = A; host < D; host++)
+        ck_assert(net_report(&net, host).standby);
     net_kill(&net, "def");
-    assert_contains(reset(A), "the active region has changed");
+    assert_contains(reset(A), "run cairn-cluster promote");
 }
 END_TEST
 
@@ -385,6 +387,24 @@ START_TEST(old_list__of_one_node_does_not_remove_a_standby_that_the_others_list_
 }
 END_TEST
 
+START_TEST(old_list__of_the_promoted_region_keeps_the_former_active_nodes)
+{
+    start("abcdef");
+    net_kill(&net, "def");
+    net_set_list(&net, "def", "d:1 e:1 f:1", "f:1");
+    start("def");
+    net_kill(&net, "abc");
+    net_run(&net, SETTLE_MS);
+    activate(F, E);
+    net_run(&net, SETTLE_MS);
+    ck_assert_str_eq(region_status(net.hosts[E].core).dormant, "east");
+    start("abc");
+    for (unsigned host = A; host < D; host++)
+        ck_assert(net_report(&net, host).standby);
+    assert_contains(net_report(&net, E).waiting_for, "The standby is running, but");
+}
+END_TEST
+
 START_TEST(old_list__set_again_while_the_node_runs_removes_the_promoted_standby)
 {
     promote_west();
@@ -485,6 +505,7 @@ int main(void)
     tcase_add_loop_test(tests, activation__reaches_an_old_region_whose_new_list_lacks_the_promoted_master, 0, 2);
     tcase_add_loop_test(tests, old_list__keeps_a_running_standby_whose_later_promotion_stops_the_region, 0, 2);
     tcase_add_loop_test(tests, old_list__of_one_node_does_not_remove_a_standby_that_the_others_list_or_keep, 0, 2);
+    tcase_add_test(tests, old_list__of_the_promoted_region_keeps_the_former_active_nodes);
     tcase_add_test(tests, old_list__set_again_while_the_node_runs_removes_the_promoted_standby);
     tcase_add_test(tests, edited_list__removes_a_standby_that_does_not_answer_after_the_start);
     tcase_add_test(tests, edited_list__hides_a_standby_that_is_stopped_after_the_start);
