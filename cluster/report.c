@@ -11,6 +11,7 @@
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/nodes_conf.h"
+#include "cluster/region/region_state.h"
 
 #include <stdlib.h>
 
@@ -297,7 +298,7 @@ unsigned report_reachable_standby_nodes(const struct cluster *c)
 
 msec_t report_standby_silence_ms(const struct cluster *c)
 {
-    msec_t longest_ms = 0;
+    msec_t longest_ms = c->standby_count == 0 && c->region->removal_is_unconfirmed ? -1 : 0;
 
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];

@@ -109,7 +109,10 @@ bool report_slot_is_mine(const struct cluster *c, slot_t slot);
 /* Includes this node if it is one. */
 unsigned report_reachable_standby_nodes(const struct cluster *c);
 
-/* Every standby node has answered in this generation within so many milliseconds. 0 if there is none, and -1 if one is out of reach. */
+/*
+ * Every standby node has answered in this generation within so many milliseconds. 0 if there is none, and -1 if one is out of reach or its
+ * removal is unconfirmed.
+ */
 msec_t report_standby_silence_ms(const struct cluster *c);
 
 /*

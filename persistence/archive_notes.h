@@ -50,6 +50,9 @@ struct archive_generation {
     msec_t confirmed_ms;
 };
 
+/* A time that voids no promotion. It tells a group that has left a removal unconfirmed from one of version 0.8, which recorded none. */
+enum { ARCHIVE_CONFIRMED_NEVER = 1 };
+
 /* Zeroed is empty. */
 struct archive_notes {
     msec_t started_ms;

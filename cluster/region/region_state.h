@@ -52,6 +52,7 @@ struct region_state {
     bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
     bool standby_is_dormant;  /* and that standby has fallen silent */
     enum standby_fate standby_fate;
+    bool removal_is_unconfirmed; /* only a configuration file has asked for the standby's removal; in nodes.conf */
 
     struct promotion_state *promotion; /* owned */
 };

@@ -49,6 +49,8 @@ void region_print(const struct cluster *c, struct buf *out)
         buf_append_str(out, " displaced 1");
     if (c->region->standby_fate != STANDBY_UNDECIDED)
         buf_append_format(out, " unlistedStandby %d", c->region->standby_fate);
+    if (c->region->removal_is_unconfirmed)
+        buf_append_str(out, " unconfirmedRemoval 1");
     promotion_print(c, out);
 }
 
@@ -62,6 +64,8 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
     } else if (slice_equal(name, SLICE_LITERAL("unlistedStandby"))) {
         c->region->standby_fate = slice_equal(text, SLICE_LITERAL("2")) ? STANDBY_PROMOTED : STANDBY_KEPT;
         *good = cluster_is_group(c) && c->generation > 0;
+    } else if (slice_equal(name, SLICE_LITERAL("unconfirmedRemoval"))) {
+        *good = c->region->removal_is_unconfirmed = cluster_is_group(c);
     } else if (slice_equal(name, SLICE_LITERAL("attempts"))) {
         *good = promotion_parse(c, text);
     } else {
@@ -165,6 +169,7 @@ struct region_status region_status(const struct cluster *c)
         .standby = node_is_standby(c->myself),
         .standby_nodes = c->standby_count,
         .standby_copies = standby_copies(c),
+        .removal_is_unconfirmed = c->region->removal_is_unconfirmed && c->standby_count == 0,
     };
 
     memcpy(status.name, c->myself->region, sizeof status.name);
@@ -185,7 +190,7 @@ void region_report(struct cluster *c)
     struct region_status status = region_status(c), *last = &c->region->reported, *copy;
 
     if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies &&
-        strcmp(status.dormant, last->dormant) == 0)
+        strcmp(status.dormant, last->dormant) == 0 && status.removal_is_unconfirmed == last->removal_is_unconfirmed)
         return;
     if (!is_same_role(&status, last) && status.generation > 0)
         action_log(c, LOG_NOTICE, "Region %s is active in generation %" PRIu64 ". This node is %s", status.active, status.generation,

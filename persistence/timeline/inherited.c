@@ -214,7 +214,7 @@ static enum err end_read(const struct catalog *c, struct catalog_history *h)
 
     for (size_t i = 0; i < c->history_count; i++)
         has_outlived |= generations_differ(h, &c->histories[i]) && c->histories[i].seen_ms < h->seen_ms;
-    if (!has_outlived || r == NULL || h->group_id == NULL)
+    if (!has_outlived || r == NULL || h->group_id == NULL || r->notes.generation.confirmed_ms != 0)
         return OK;
     last.until_ms = r->run.reached_ms - MARKS_APART_MS_MAX;
     TRY(catalog_position_at(c, r, last.until_ms - LAST_FRAMES_MS, &from));

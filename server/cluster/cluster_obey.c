@@ -104,13 +104,16 @@ void cluster_obey_subscribers(struct cluster_service *s)
 
 void cluster_obey_contact(struct cluster_service *s)
 {
+    const struct region_status region = region_status(s->core);
     struct slot_record *record;
 
     if (node_snapshots(s->node) == NULL)
         return;
     record = snapshots_slot_record(node_snapshots(s->node));
     slot_record_contact(record, cluster_is_unheard(s->core), config_int(node_config(s->node), "cluster-node-timeout"));
-    slot_record_standby(record, region_status(s->core).standby_nodes, report_standby_silence_ms(s->core));
+    if (region.removal_is_unconfirmed)
+        slot_record_removal_unconfirmed(record);
+    slot_record_standby(record, region_may_have_standby(region), report_standby_silence_ms(s->core));
 }
 
 void cluster_obey_shard(struct cluster_service *s)

@@ -270,25 +270,36 @@ struct archive_generation slot_record_generation(struct slot_record *r)
 }
 
 /* Only a dispute orders the answers after the promotion. Without one, a backup has to allow for the clocks of the two regions. */
-void slot_record_standby(struct slot_record *r, unsigned nodes, msec_t silence_ms)
+void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence_ms)
 {
     const msec_t now_ms = clock_ms(CLOCK_REALTIME);
     bool is_reached, is_settled;
 
     pthread_mutex_lock(&r->lock);
     is_reached = silence_ms >= 0 && !r->unheard;
-    is_settled = is_reached && r->disputed_ms != 0 && clock_steady_ms() - silence_ms > r->disputed_ms + (nodes > 0 ? IN_FLIGHT_MS_MAX : 0);
-    if (is_settled || (r->has_standby && nodes == 0 && r->generation.number != 0)) {
+    is_settled = is_reached && r->disputed_ms != 0 &&
+                 clock_steady_ms() - silence_ms > r->disputed_ms + (has_standby ? IN_FLIGHT_MS_MAX : 0);
+    if (is_settled || (r->has_standby && !has_standby && r->generation.number != 0)) {
         r->confirmed_ms = now_ms;
         r->disputed_ms = 0;
         r->news = true;
     }
-    r->standby_returns += is_reached && !r->standby_is_reached && nodes > 0;
+    r->standby_returns += is_reached && !r->standby_is_reached && has_standby;
     r->standby_is_reached = is_reached;
-    r->has_standby = nodes > 0;
-    r->generation.confirmed_ms = !is_reached ? 0 : nodes == 0 ? now_ms : now_ms - silence_ms - CLOCKS_APART_MS_MAX;
+    r->has_standby = has_standby;
+    r->generation.confirmed_ms = !is_reached ? 0 : !has_standby ? now_ms : now_ms - silence_ms - CLOCKS_APART_MS_MAX;
     if (r->generation.confirmed_ms < r->confirmed_ms)
         r->generation.confirmed_ms = r->confirmed_ms;
+    pthread_mutex_unlock(&r->lock);
+}
+
+void slot_record_removal_unconfirmed(struct slot_record *r)
+{
+    pthread_mutex_lock(&r->lock);
+    if (r->confirmed_ms == 0) {
+        r->confirmed_ms = ARCHIVE_CONFIRMED_NEVER;
+        r->news = true;
+    }
     pthread_mutex_unlock(&r->lock);
 }
 

@@ -26,7 +26,9 @@ void slot_record_set_generation(struct slot_record *r, uint64_t number);
 struct archive_generation slot_record_generation(struct slot_record *r);
 
 /* Reports the standby region at each tick, after slot_record_contact. silence_ms: report_standby_silence_ms. */
-void slot_record_standby(struct slot_record *r, unsigned nodes, msec_t silence_ms);
+void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence_ms);
+/* The standby has left a group only because of a configuration file. */
+void slot_record_removal_unconfirmed(struct slot_record *r);
 
 /* How often the whole standby has come into reach. It may have been promoted and rolled back in between. */
 uint64_t slot_record_standby_returns(struct slot_record *r);

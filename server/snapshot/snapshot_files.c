@@ -213,7 +213,8 @@ static void generation_append(struct node *n, struct buf *text)
 {
     struct archive_generation generation = slot_record_generation(snapshots_slot_record(node_snapshots(n)));
 
-    if (!node_is_replica(n) && node_is_group(n) && group_view_own_term(n) != 0 && repl_region(node_replication(n)).standby_nodes == 0)
+    if (!node_is_replica(n) && node_is_group(n) && group_view_own_term(n) != 0 &&
+        !region_may_have_standby(repl_region(node_replication(n))))
         generation.confirmed_ms = clock_ms(CLOCK_REALTIME); /* in a group, the record hears of a removal only at the next tick */
     if (generation.number != 0)
         buf_append_format(text, "generation %" PRIu64 "\ngeneration-since %lld\n", generation.number, (long long)generation.since_ms);

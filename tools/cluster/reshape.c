@@ -182,18 +182,21 @@ static void add_leaving(struct reshape *r, const struct census_node *n)
     memcpy(r->leaving_ids[r->leaving_count++], n->row.id, NODE_TABLE_ID_SIZE);
 }
 
-/* A group's dormant standby has no nodes in the census. Giving the members their list again removes it. */
-static bool is_dormant(const struct census *c, const char *region)
+/* A standby that a group's files lack may have no nodes in the census. Giving the members their list again finishes its removal. */
+static bool is_half_removed(const struct census *c, const char *region)
 {
-    for (size_t i = 0; i < c->count; i++)
-        if (info_text_is(census_info(&c->nodes[i]), "region_dormant_standby", region) && region[0] != '\0')
+    for (size_t i = 0; i < c->count && region[0] != '\0'; i++) {
+        const struct slice info = census_info(&c->nodes[i]);
+
+        if (info_text_is(info, "region_dormant_standby", region) || info_text_is(info, "region_removal_unconfirmed", "1"))
             return true;
+    }
     return false;
 }
 
 static enum err find_leaving_region(struct reshape *r, const struct census *c, const char *region)
 {
-    if (access(r->marker, F_OK) != 0 && !is_dormant(c, region))
+    if (access(r->marker, F_OK) != 0 && !is_half_removed(c, region))
         TRY(census_require_region(c, region));
     if (strcmp(region, c->active_region) == 0)
         return err_set(ERR_INVALID, "%s is the active region: first make the other one active with switchover or promote", region);

@@ -18,7 +18,7 @@ from harness.cluster_tool import tool
 from harness.group import UNREACHABLE, Group, GroupNode
 from harness.in_sync import ask, field, wait_field, wait_in_sync
 from harness.netns import Network
-from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
+from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of, start_with_files_from_before_standby
 from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
@@ -117,6 +117,32 @@ def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())
     with RegionGroup(witnesses=1, **options) as r:
         discard_promotion(r, repository)
+
+
+@test("a group that starts with files from before its standby discards no promotion until the removal is confirmed", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(**options) as r:
+        write(r, "old")
+        repository.backup(r.east[0])
+        stop_standby(r)
+        lose_active_region(r)
+        write(r, "west")
+        wait_archived(r)
+        r.kill(r.west)
+        r.exchange_roles()
+        start_with_files_from_before_standby(r, r.east)
+        wait_until(lambda: all("region_removal_unconfirmed" in node.state() for node in r.east), 60, "the east drops the standby")
+        r.kill(r.east)
+        r.start(r.east)
+        write(r, "east")
+        time.sleep(3)  # a log that goes on without the standby's marks is the sign of a removal by version 0.8
+        wait_archived(r)
+        repository.run("backup", f"--port={r.east[0].port}")
+        equal([o["origin"] for o in json.loads(repository.run("list", "--json"))["owners"]], ["original"])
+        tool("remove", r.east[0].address, "--region", "west")
+        wait_restorable(r.masters()[0], "1")
+        equal(keys(repository, "--until=latest"), "east old")
 
 
 @test("without an archive, latest is refused once a replaced group has outlived the promotion, until it has removed it", seconds=400)

@@ -18,6 +18,7 @@ import contextlib
 import signal
 import subprocess
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import Any, Self
 
 from harness import cluster_tool
@@ -264,3 +265,10 @@ class RegionGroup(Regions):
             node.options.update(group_nodes=listed, group_witnesses=witnesses or None)
             if node.is_running:
                 must(node, "CONFIG", "SET", "group-nodes", " ".join(listed), "group-witnesses", " ".join(witnesses))
+
+
+def start_with_files_from_before_standby(r: Regions, nodes: list[RegionNode]) -> None:
+    for node in nodes:
+        node.options.update(region=None, group_nodes=[node.listed_address for node in r.east])
+        Path(node.folder, "node.conf").unlink(missing_ok=True)
+    r.start(nodes)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from harness.cluster_tool import tool
 from harness.in_sync import PATIENT_MS, ask, wait_field
-from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
+from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, start_with_files_from_before_standby
 from harness.runner import equal, test, true
 from harness.server import must, wait_until
 from harness.wide_link import WideLink
@@ -111,13 +111,6 @@ def replicas_with_old_list() -> None:
         tool("add", master.address, second.address)
         for node in r.east:
             equal(sorted(must(node, "CONFIG", "GET", "group-nodes")[1].split()), sorted(whole.split()))
-
-
-def start_with_files_from_before_standby(r: Regions, nodes: list[RegionNode]) -> None:
-    for node in nodes:
-        node.options.update(region=None, group_nodes=[node.listed_address for node in r.east])
-        Path(node.folder, "node.conf").unlink(missing_ok=True)
-    r.start(nodes)
 
 
 @test("a group's old region that returns with its files from before the standby serves nothing, and follows after add", seconds=240)
