@@ -106,7 +106,11 @@ static bool would_be_third(const struct cluster *c, const char *name)
 
 const char *region_refuses_name(const struct cluster *c, const char *name)
 {
-    if (strcmp(name, c->myself->region) == 0 || (c->generation <= 1 && c->standby_count == 0))
+    if (strcmp(name, c->myself->region) == 0)
+        return NULL;
+    if (name[0] == '\0' && c->standby_count == 0 && c->region->removal_is_unconfirmed) /* its backups must still show their generation */
+        return "cairn-cluster remove --region has not confirmed the removal of the standby";
+    if (c->generation <= 1 && c->standby_count == 0)
         return NULL;
     if (c->region->pinned || c->yielded)
         return "a promotion or switchover is in progress";

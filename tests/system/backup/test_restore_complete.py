@@ -140,6 +140,7 @@ def _() -> None:
         wait_archived(r)
         repository.run("backup", f"--port={r.east[0].port}")
         equal([o["origin"] for o in json.loads(repository.run("list", "--json"))["owners"]], ["original"])
+        equal(keys(repository, "--until=latest"), "old west")
         tool("remove", r.east[0].address, "--region", "west")
         wait_restorable(r.masters()[0], "1")
         equal(keys(repository, "--until=latest"), "east old")
