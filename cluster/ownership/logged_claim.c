@@ -18,7 +18,12 @@ void logged_claim_add(struct cluster *c, const slot_t *slots, size_t count, uint
     if (c->myself->master == NULL || epoch > CODEC_EPOCH_MAX)
         return;
     epoch_hear(c, epoch);
+    for (unsigned s = 0; s < SLOTS && epoch != logged->epoch; s++) /* the new epoch must not revive a gain that is known to be over */
+        if (bit_get(logged->gained, s) && c->owner[s] != NULL && c->owner[s]->config_epoch > logged->epoch &&
+            c->owner[s] != c->myself->master)
+            bit_clear(logged->gained, s);
     logged->epoch = epoch;
+    logged->is_known = true;
     for (size_t i = 0; i < count; i++) {
         bit_set(logged->gained, slots[i]);
         bit_clear(logged->lost, slots[i]);
@@ -29,9 +34,12 @@ void logged_claim_remove(struct cluster *c, const slot_t *slots, size_t count)
 {
     struct logged_claim *logged = &c->ownership->inherit.logged;
 
-    if (logged->epoch == 0 && c->myself->master != NULL)
+    if (c->myself->master == NULL)
+        return;
+    if (!logged->is_known)
         logged->epoch = c->myself->master->config_epoch;
-    for (size_t i = 0; i < count && logged->epoch != 0; i++) {
+    logged->is_known = true;
+    for (size_t i = 0; i < count; i++) {
         bit_clear(logged->gained, slots[i]);
         bit_set(logged->lost, slots[i]);
     }
@@ -39,7 +47,7 @@ void logged_claim_remove(struct cluster *c, const slot_t *slots, size_t count)
 
 void logged_claim_forget(struct cluster *c)
 {
-    if (c->ownership->inherit.logged.epoch != 0)
+    if (c->ownership->inherit.logged.is_known)
         c->ownership->inherit.logged = (struct logged_claim){0};
 }
 

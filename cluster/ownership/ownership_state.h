@@ -30,7 +30,8 @@ struct ownership_state {
         uint64_t taken_epoch;
         struct logged_claim { /* see logged_claim.h */
             uint8_t gained[SLOT_BYTES], lost[SLOT_BYTES];
-            uint64_t epoch; /* 0: nothing is known */
+            uint64_t epoch;
+            bool is_known;
         } logged;
     } inherit;
 };

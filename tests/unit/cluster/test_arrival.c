@@ -242,6 +242,26 @@ START_TEST(logged_claim__gives_a_takeover_the_gained_slot_unless_the_bus_is_ahea
 }
 END_TEST
 
+/* _i: whether the stream or only the bus has told of the loss. A new master's epoch is 0 until it collides with another. */
+START_TEST(logged_claim__of_a_later_epoch_does_not_revive_a_slot_that_has_left)
+{
+    struct shard s;
+
+    scene_open_shard(&s);
+    scene_copy(&s);
+    log_gain(&s, 5000, 0);
+    if (_i == 0)
+        scene_slot(&s.l, CLUSTER_EVENT_MASTER_DROPS, 5000);
+    scene_claims(s.b, 5000, 10000);
+    lab_say(&s.l, s.b, CODEC_PING);
+    log_gain(&s, 10001, 5);
+    scene_take_over(&s);
+    ck_assert_ptr_eq(s.l.core->owner[5000], lab_node(&s.l, s.b));
+    ck_assert_ptr_eq(s.l.core->owner[10001], s.l.core->myself);
+    lab_close(&s.l);
+}
+END_TEST
+
 /* _i: whether the slot has come from another shard before. */
 START_TEST(logged_claim__keeps_a_loss_that_a_delayed_message_of_the_master_contradicts)
 {
@@ -279,5 +299,6 @@ int main(void)
     tcase_add_test(tests, arrival__a_promoted_replica_claims_what_its_master_had_and_the_source_has_given_up);
     tcase_add_loop_test(tests, logged_claim__gives_a_takeover_the_gained_slot_unless_the_bus_is_ahead, 4, 7);
     tcase_add_loop_test(tests, logged_claim__keeps_a_loss_that_a_delayed_message_of_the_master_contradicts, 0, 2);
+    tcase_add_loop_test(tests, logged_claim__of_a_later_epoch_does_not_revive_a_slot_that_has_left, 0, 2);
     return suite_run("arrival", tests);
 }
