@@ -5,7 +5,7 @@
  *      handshake_start: random id, HANDSHAKE  --- connect, MEET/PING --->  peer
  *      handshake_on_reply: known id: drop the entry, keep the known node
  *                          unknown id: the entry takes it, HANDSHAKE ends
- *      handshake_expire: after max(node timeout, 1 s) the entry goes, and that of a MEET command after at least 10 s
+ *      handshake_expire: after max(node timeout, 1 s) the entry goes; a MEET whose peer accepts connections is retried for 10 s
  *
  * Each side has a handshake of its own, and ours can complete while the peer's expires or never begins. The peer then answers our PINGs as
  * those of a stranger, and nobody in its cluster learns of us. So MEET is repeated until the peer shows that it knows this node. It is
@@ -31,7 +31,7 @@
 
 #define MEET_VARIABLE "meet-" /* and a node id. Its value is a number, so Redis and older versions skip it */
 
-enum { OWN_ADDRESS_MS = 1000, LONG_AGO = 1, HANDSHAKE_MIN_MS = 1000, MEET_MIN_MS = 10000, BLACKLIST_MAX = 1024 };
+enum { OWN_ADDRESS_MS = 1000, LONG_AGO = 1, HANDSHAKE_MIN_MS = 1000, STALLED_MEET_MS = 10000, BLACKLIST_MAX = 1024 };
 
 bool handshake_start(struct cluster *c, const char *ip, uint16_t base, uint16_t second, uint16_t bus, bool meet)
 {
@@ -174,13 +174,28 @@ static msec_t handshake_limit(const struct cluster *c)
     return c->config.node_timeout_ms > HANDSHAKE_MIN_MS ? c->config.node_timeout_ms : HANDSHAKE_MIN_MS;
 }
 
-/* Nobody repeats a MEET command, and redis-cli waits for its result forever. So it outlasts a stall that exceeds a short node timeout. */
+/*
+ * Nobody repeats a MEET command, and redis-cli waits for its result forever. So it outlasts a stall of either node that exceeds a short
+ * node timeout. A peer that has accepted the connection gets a new one, because the old one may be dead. False: it is given up.
+ */
+static bool prolong_meet(struct cluster *c, struct node *n)
+{
+    if (c->now - n->created > STALLED_MEET_MS)
+        return false;
+    if (n->meet_sent == 0 || n->out == NULL)
+        return node_is(n, NODE_MEET) && c->stood_still;
+    if (c->now - n->out->created <= handshake_limit(c) || c->stood_still)
+        return true;
+    if (!n->out->connected)
+        return false;
+    link_close(c, n->out);
+    node_set_flags(c, n, NODE_MEET, 0);
+    return true;
+}
+
 bool handshake_expire(struct cluster *c, struct node *n)
 {
-    const bool is_commanded = node_is(n, NODE_MEET) || n->meet_sent != 0;
-    const msec_t age_ms = c->now - n->created;
-
-    if (!node_is(n, NODE_HANDSHAKE) || age_ms <= handshake_limit(c) || (is_commanded && age_ms <= MEET_MIN_MS))
+    if (!node_is(n, NODE_HANDSHAKE) || c->now - n->created <= handshake_limit(c) || prolong_meet(c, n))
         return false;
     handshake_remove_node(c, n);
     return true;
