@@ -12,6 +12,7 @@ from harness.cluster import Cluster
 from harness.data_sets import NUMBER, load
 from harness.library import shared_library
 from harness.netns import Network
+from harness.replicas import wait_linked
 from harness.runner import equal, skip, test, true
 from harness.server import Server, subject_is_redis, wait_until
 
@@ -250,6 +251,7 @@ def _():
                        "all know each other")
             e.must("CLUSTER", "REPLICATE", c.must("CLUSTER", "MYID"))
             wait_until(lambda: [n["role"] for n in inspect(nodes[1], "nodes")[1]["nodes"]].count("slave") == 1, 60, "a replica")
+            wait_linked(nodes[2])  # the news of the role can be faster than the link
             c.must("SET", "foo", "1", "EX", 100)
             c.must("SET", "{foo}2", "1")
         equal(inspect(nodes[2], "info"), (200, {"cluster_state": "ok", "cluster_slots_assigned": 16384, "cluster_slots_ok": 16384,
