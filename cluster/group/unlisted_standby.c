@@ -10,8 +10,11 @@
  */
 #include "cluster/group/unlisted_standby.h"
 
+#include <stdio.h>
+
 #include "cluster/group/contact.h"
 #include "cluster/region/adoption.h"
+#include "cluster/region/standby.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -73,12 +76,15 @@ static void set_fate(struct cluster *c, enum standby_fate fate)
 
 static void review_confirmation(struct cluster *c, bool is_lacking)
 {
+    struct region_state *r = c->region;
     const bool is_decided = c->config.group.was_set_live || (c->standby_count > 0 && contact_lists_standby(c));
-    const bool is_unconfirmed = is_lacking || (c->region->removal_is_unconfirmed && !is_decided);
+    const bool is_unconfirmed = is_lacking || (r->removal_is_unconfirmed && !is_decided);
 
-    if (c->region->removal_is_unconfirmed != is_unconfirmed)
-        cluster_changed_durable(c);
-    c->region->removal_is_unconfirmed = is_unconfirmed;
+    if (r->removal_is_unconfirmed == is_unconfirmed)
+        return;
+    r->removal_is_unconfirmed = is_unconfirmed;
+    snprintf(r->removed, sizeof r->removed, "%s", is_unconfirmed ? standby_name(c) : "");
+    cluster_changed_durable(c);
 }
 
 void unlisted_standby_review(struct cluster *c)

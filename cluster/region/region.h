@@ -43,7 +43,8 @@ struct region_status {
     unsigned standby_copies;          /* those of them that replicate this node's shard, whether they are up or not */
     /* The name of a group's standby that is unlisted and silent, or "". Its nodes are counted above, because it may be promoted. */
     char dormant[CLUSTER_REGION_SIZE];
-    bool removal_is_unconfirmed; /* a group has dropped its standby because of a configuration file, which may have been outdated */
+    bool removal_is_unconfirmed;       /* a group has dropped its standby because of a configuration file, which may have been outdated */
+    char removed[CLUSTER_REGION_SIZE]; /* the name of that standby, if it is known */
 };
 
 /* False only if no promotion of another region can be valid. */

@@ -52,7 +52,8 @@ struct region_state {
     bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
     bool standby_is_dormant;  /* and that standby has fallen silent */
     enum standby_fate standby_fate;
-    bool removal_is_unconfirmed; /* only a configuration file has asked for the standby's removal; in nodes.conf */
+    bool removal_is_unconfirmed;       /* only a configuration file has asked for the standby's removal; in nodes.conf */
+    char removed[CLUSTER_REGION_SIZE]; /* the name of that standby, or "" if it was never known; in nodes.conf */
 
     struct promotion_state *promotion; /* owned */
 };

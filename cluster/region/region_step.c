@@ -4,6 +4,7 @@
 #include "cluster/region/region_step.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -37,6 +38,8 @@ void region_state_free(struct region_state *r)
 
 /* ---- nodes.conf ---- */
 
+#define UNCONFIRMED_REMOVAL "unconfirmedRemoval-" /* the region is part of the name, because older versions skip only numbers */
+
 /* The activation is no number, so versions without regions refuse the file. */
 void region_print(const struct cluster *c, struct buf *out)
 {
@@ -50,8 +53,20 @@ void region_print(const struct cluster *c, struct buf *out)
     if (c->region->standby_fate != STANDBY_UNDECIDED)
         buf_append_format(out, " unlistedStandby %d", c->region->standby_fate);
     if (c->region->removal_is_unconfirmed)
-        buf_append_str(out, " unconfirmedRemoval 1");
+        buf_append_format(out, " " UNCONFIRMED_REMOVAL "%s 1", c->region->removed);
     promotion_print(c, out);
+}
+
+static bool parse_unconfirmed_removal(struct cluster *c, struct slice region)
+{
+    struct region_state *r = c->region;
+
+    if (!cluster_is_group(c) || region.size >= sizeof r->removed)
+        return false;
+    memcpy(r->removed, region.data, region.size);
+    r->removed[region.size] = '\0';
+    r->removal_is_unconfirmed = true;
+    return codec_region_valid(r->removed);
 }
 
 bool region_parse(struct cluster *c, struct slice name, struct slice text, bool *good)
@@ -64,8 +79,8 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
     } else if (slice_equal(name, SLICE_LITERAL("unlistedStandby"))) {
         c->region->standby_fate = slice_equal(text, SLICE_LITERAL("2")) ? STANDBY_PROMOTED : STANDBY_KEPT;
         *good = cluster_is_group(c) && c->generation > 0;
-    } else if (slice_equal(name, SLICE_LITERAL("unconfirmedRemoval"))) {
-        *good = c->region->removal_is_unconfirmed = cluster_is_group(c);
+    } else if (slice_skip(&name, UNCONFIRMED_REMOVAL)) {
+        *good = parse_unconfirmed_removal(c, name);
     } else if (slice_equal(name, SLICE_LITERAL("attempts"))) {
         *good = promotion_parse(c, text);
     } else {
@@ -174,9 +189,10 @@ struct region_status region_status(const struct cluster *c)
 
     memcpy(status.name, c->myself->region, sizeof status.name);
     memcpy(status.active, region_active(c), sizeof status.active);
-    for (size_t i = 1; i < c->node_count && c->region->standby_is_dormant; i++)
-        if (node_is_standby(c->nodes[i]) && c->nodes[i]->region[0] != '\0')
-            memcpy(status.dormant, c->nodes[i]->region, sizeof status.dormant);
+    if (c->region->standby_is_dormant)
+        snprintf(status.dormant, sizeof status.dormant, "%s", standby_name(c));
+    if (status.removal_is_unconfirmed)
+        memcpy(status.removed, c->region->removed, sizeof status.removed);
     return status;
 }
 

@@ -56,6 +56,14 @@ void standby_classify(struct cluster *c)
             classify(c, c->nodes[i]);
 }
 
+const char *standby_name(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (node_is_standby(c->nodes[i]) && has_region(c->nodes[i]))
+            return c->nodes[i]->region;
+    return "";
+}
+
 bool standby_is_copy(const struct cluster *c, const struct node *n)
 {
     return node_is_standby(n) && !node_is_master(n) && node_same_shard(n, c->myself);

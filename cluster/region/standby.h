@@ -15,6 +15,9 @@ void standby_classify(struct cluster *c);
 /* Follows the `region` directive as far as that is safe, and begins or ends generation 1. With `warn`, it logs an ignored directive. */
 void standby_review(struct cluster *c, bool warn);
 
+/* The region of the other standby nodes, or "" if none is known. */
+const char *standby_name(const struct cluster *c);
+
 /* The standby nodes that replicate this node's shard, whether they are up or not. */
 unsigned standby_copies(const struct cluster *c);
 bool standby_is_copy(const struct cluster *c, const struct node *n);

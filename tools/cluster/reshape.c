@@ -188,8 +188,10 @@ static bool is_half_removed(const struct census *c, const char *region)
     for (size_t i = 0; i < c->count && region[0] != '\0'; i++) {
         const struct slice info = census_info(&c->nodes[i]);
 
-        if (info_text_is(info, "region_dormant_standby", region) || info_text_is(info, "region_removal_unconfirmed", "1"))
+        if (info_text_is(info, "region_dormant_standby", region) || info_text_is(info, "region_removed_standby", region))
             return true;
+        if (info_text_is(info, "region_removal_unconfirmed", "1") && info_text_field(info, "region_removed_standby").size == 0)
+            return true; /* the node has never learned the name */
     }
     return false;
 }

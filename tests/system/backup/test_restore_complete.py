@@ -141,6 +141,8 @@ def _() -> None:
         repository.run("backup", f"--port={r.east[0].port}")
         equal([o["origin"] for o in json.loads(repository.run("list", "--json"))["owners"]], ["original"])
         equal(keys(repository, "--until=latest"), "old west")
+        true("no member is in the region" in (text := tool("remove", r.east[0].address, "--region", "wset", status=1)), text)
+        equal({node.state().get("region_removed_standby") for node in r.east}, {"west"})
         tool("remove", r.east[0].address, "--region", "west")
         wait_restorable(r.masters()[0], "1")
         equal(keys(repository, "--until=latest"), "east old")
