@@ -72,4 +72,14 @@ static inline bool slice_skip(struct slice *s, const char *prefix)
     return true;
 }
 
+/* Returns the text before the next separator, and removes both from *rest. Without a separator, it takes all of *rest. */
+static inline struct slice slice_take(struct slice *rest, char separator)
+{
+    const uint8_t *end = rest->size > 0 ? memchr(rest->data, separator, rest->size) : NULL;
+    const struct slice taken = slice_of(rest->data, end != NULL ? (size_t)(end - rest->data) : rest->size);
+
+    *rest = end != NULL ? slice_of(end + 1, rest->size - taken.size - 1) : slice_of(rest->data, 0);
+    return taken;
+}
+
 #endif

@@ -97,7 +97,7 @@ static void read_ids(const struct inventory *inventory, struct slice ids, struct
 {
     char id[NODE_TABLE_ID_SIZE];
 
-    while (out->count < RISK_LIST_MAX && node_table_read_id(info_text_take(&ids, ','), id))
+    while (out->count < RISK_LIST_MAX && node_table_read_id(slice_take(&ids, ','), id))
         out->nodes[out->count++] = inventory_find(inventory, id);
 }
 
@@ -123,7 +123,7 @@ static void read_sync_set(struct census *c, size_t master)
 static void read_slot_bytes(struct census *c, size_t master)
 {
     for (struct slice list = info_text_field(census_info(&c->nodes[master]), "slot_bytes"); list.size > 0;) {
-        struct slice value = info_text_take(&list, ','), name = info_text_take(&value, '=');
+        struct slice value = slice_take(&list, ','), name = slice_take(&value, '=');
         uint64_t slot, bytes;
 
         if (num_parse_u64(name, &slot) && num_parse_u64(value, &bytes) && slot < SLOTS && c->inventory.owners[slot] == master)

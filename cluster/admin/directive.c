@@ -4,12 +4,11 @@
 #include "cluster/admin/directive.h"
 
 #include "base/glob.h"
-#include "cluster/admin/info_text.h"
 
 static bool matches(struct slice name, const char *patterns)
 {
     for (struct slice rest = slice_str(patterns); rest.size > 0;)
-        if (glob_match(info_text_take(&rest, ' '), name, true))
+        if (glob_match(slice_take(&rest, ' '), name, true))
             return true;
     return false;
 }

@@ -5,22 +5,13 @@
 
 #include "base/num.h"
 
-struct slice info_text_take(struct slice *rest, char separator)
-{
-    const uint8_t *end = rest->size > 0 ? memchr(rest->data, separator, rest->size) : NULL;
-    const struct slice taken = slice_of(rest->data, end != NULL ? (size_t)(end - rest->data) : rest->size);
-
-    *rest = end != NULL ? slice_of(end + 1, rest->size - taken.size - 1) : slice_of(rest->data, 0);
-    return taken;
-}
-
 static struct slice value_of(struct slice text, char separator, const char *name, const char *sign)
 {
     while (text.size > 0) {
-        struct slice part = info_text_take(&text, separator);
+        struct slice part = slice_take(&text, separator);
 
         if (slice_skip(&part, name) && slice_skip(&part, sign))
-            return info_text_take(&part, '\r');
+            return slice_take(&part, '\r');
     }
     return (struct slice){0};
 }
@@ -62,7 +53,7 @@ uint64_t info_text_item_number(struct slice list, const char *name)
 bool info_text_lists(struct slice list, const char *word)
 {
     while (list.size > 0)
-        if (slice_equal(info_text_take(&list, ','), slice_str(word)))
+        if (slice_equal(slice_take(&list, ','), slice_str(word)))
             return true;
     return false;
 }

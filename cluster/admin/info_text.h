@@ -6,9 +6,6 @@
 
 #include "base/slice.h"
 
-/* Removes the text up to the next separator, and the separator, from *rest. Returns that text. */
-struct slice info_text_take(struct slice *rest, char separator);
-
 /* The value of the line "name:value". Its data is NULL if there is no such line. */
 struct slice info_text_field(struct slice info, const char *name);
 bool info_text_is(struct slice info, const char *name, const char *value);

@@ -89,18 +89,18 @@ static enum err give_slots(struct node_table *t, size_t row, int64_t first, int6
 /* IP:PORT@BUS-PORT[,HOSTNAME[,...]]. A node that has met nobody may not know its IP address. */
 static void read_address(struct slice text, struct node_row *row)
 {
-    struct slice address = info_text_take(&text, '@');
+    struct slice address = slice_take(&text, '@');
 
     if (!net_endpoint_parse(address, &row->endpoint) && slice_skip(&address, ":"))
         row->endpoint.port = port_of(address);
-    row->bus_port = port_of(info_text_take(&text, ','));
-    read_host(info_text_take(&text, ','), row->hostname);
+    row->bus_port = port_of(slice_take(&text, ','));
+    read_host(slice_take(&text, ','), row->hostname);
 }
 
 static enum err read_ranges(struct node_table *t, size_t row, struct slice text)
 {
     while (text.size > 0) {
-        struct slice end = info_text_take(&text, ' '), start = info_text_take(&end, '-');
+        struct slice end = slice_take(&text, ' '), start = slice_take(&end, '-');
         int64_t first, last;
 
         if (slice_starts(start, "["))
@@ -120,7 +120,7 @@ static enum err read_line(struct node_table *t, struct slice line)
     struct node_row row = {0};
 
     for (size_t i = 0; i < FIELDS; i++)
-        fields[i] = info_text_take(&line, ' ');
+        fields[i] = slice_take(&line, ' ');
     if (fields[LINK].size == 0 || !node_table_read_id(fields[ID], row.id))
         return malformed("line");
     if (info_text_lists(fields[FLAGS], "handshake")) {
@@ -143,7 +143,7 @@ static enum err read_line(struct node_table *t, struct slice line)
 enum err node_table_read_nodes(struct node_table *t, struct slice text)
 {
     while (text.size > 0)
-        TRY(read_line(t, info_text_take(&text, '\n')));
+        TRY(read_line(t, slice_take(&text, '\n')));
     return OK;
 }
 
@@ -243,10 +243,10 @@ static enum err read_standby_node(struct node_table *t, struct slice line, bool 
 enum err node_table_read_standby(struct node_table *t, struct slice info, bool tls)
 {
     while (info.size > 0) {
-        struct slice line = info_text_take(&info, '\n');
+        struct slice line = slice_take(&info, '\n');
 
-        if (slice_starts(info_text_take(&line, ':'), "standby_node"))
-            TRY(read_standby_node(t, info_text_take(&line, '\r'), tls));
+        if (slice_starts(slice_take(&line, ':'), "standby_node"))
+            TRY(read_standby_node(t, slice_take(&line, '\r'), tls));
     }
     return OK;
 }
@@ -276,10 +276,10 @@ static enum err read_group_node(struct node_table *t, struct slice line, bool tl
 enum err node_table_read_group(struct node_table *t, struct slice info, bool tls)
 {
     while (info.size > 0) {
-        struct slice line = info_text_take(&info, '\n'), name = info_text_take(&line, ':');
+        struct slice line = slice_take(&info, '\n'), name = slice_take(&line, ':');
 
         if (slice_skip(&name, "group_node") && name.size > 0 && isdigit(name.data[0]))
-            TRY(read_group_node(t, info_text_take(&line, '\r'), tls));
+            TRY(read_group_node(t, slice_take(&line, '\r'), tls));
     }
     for (size_t i = 0; i < t->count && t->owners[0] != 0; i++)
         if (!t->rows[i].is_master && !t->rows[i].is_witness)

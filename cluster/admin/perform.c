@@ -26,7 +26,7 @@ static enum err require_copies(const struct operation *op, const struct plan_ste
         return OK;
     TRY(operation_info(op, master, "replication", &info));
     for (struct slice rest = buf_slice(&info.text); rest.size > 0;)
-        copies += info_text_lists(info_text_take(&rest, '\n'), "state=online");
+        copies += info_text_lists(slice_take(&rest, '\n'), "state=online");
     answer_free(&info);
     if (copies < step->copies_left + op->census->inventory.nodes[step->node].complete)
         return err_set(ERR_AGAIN, "the shard of %s has fewer copies than the plan expects", ADDRESS_OF(master));

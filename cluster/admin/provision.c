@@ -6,7 +6,6 @@
 #include "cluster/admin/provision.h"
 
 #include "base/alloc.h"
-#include "cluster/admin/info_text.h"
 
 enum { SETTINGS, USERS, ACL_FILE, ARCHIVE };
 
@@ -170,8 +169,8 @@ enum err provision_bus(const struct admin *a, const struct provision *p)
 
 static struct slice take_user_name(struct slice *line)
 {
-    (void)info_text_take(line, ' ');
-    return info_text_take(line, ' ');
+    (void)slice_take(line, ' ');
+    return slice_take(line, ' ');
 }
 
 static bool find_rules(const struct answer *users, struct slice name, struct slice *rules)
@@ -194,7 +193,7 @@ static void add_user(struct net_call *change, struct slice name, struct slice ru
     words[count++] = name;
     words[count++] = SLICE_LITERAL("reset");
     while (rules.size > 0)
-        words[count++] = info_text_take(&rules, ' ');
+        words[count++] = slice_take(&rules, ' ');
     net_call_add(change, words, count);
     free(words);
 }

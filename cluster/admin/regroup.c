@@ -72,10 +72,10 @@ static bool lists(struct slice list, const struct census_node *n)
     struct net_endpoint address;
 
     while (list.size > 0) {
-        struct slice word = info_text_take(&list, ' ');
+        struct slice word = slice_take(&list, ' ');
 
         if (slice_contains(word, "/"))
-            (void)info_text_take(&word, '/');
+            (void)slice_take(&word, '/');
         if (net_endpoint_parse(word, &address) && census_node_is_at(n, &address))
             return true;
     }
@@ -160,7 +160,7 @@ static enum err add_entry(struct change *c, size_t index, const struct answer *u
 static enum err require_all_known(const struct change *c, const struct census_node *source, struct slice list)
 {
     while (list.size > 0) {
-        const struct slice address = info_text_take(&list, ' ');
+        const struct slice address = slice_take(&list, ' ');
         bool known = false;
 
         for (size_t i = 0; i < c->count; i++)

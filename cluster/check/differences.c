@@ -137,7 +137,7 @@ static uint64_t digest_rules(struct slice rules)
     uint64_t digest = 0;
 
     while (rules.size > 0 && strchr("+-(", rules.data[0]) == NULL) {
-        const struct slice word = info_text_take(&rules, ' ');
+        const struct slice word = slice_take(&rules, ' ');
 
         if (!slice_is(word, "sanitize-payload") && !slice_is(word, "alldbs")) /* not every server prints these defaults */
             digest += hash_sum(word);
@@ -157,8 +157,8 @@ void check_users(struct inspection *in)
         for (size_t i = 0; users != NULL && i < users->count; i++) {
             struct slice line = text_of(&users->items[i]), name;
 
-            (void)info_text_take(&line, ' ');
-            name = info_text_take(&line, ' ');
+            (void)slice_take(&line, ' ');
+            name = slice_take(&line, ' ');
             add(&c, (struct item){.node = n, .name = name, .digest = digest_rules(line)});
         }
     }
@@ -195,7 +195,7 @@ static bool is_compared(struct slice name)
         "cluster-seeds group-nodes group-witnesses *slave* primary* *ziplist* requirepass user");
 
     while (exempt.size > 0)
-        if (glob_match(info_text_take(&exempt, ' '), name, true))
+        if (glob_match(slice_take(&exempt, ' '), name, true))
             return false;
     return !directive_is_local(name);
 }

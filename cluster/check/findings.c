@@ -95,7 +95,7 @@ enum err findings_option_set(struct findings_options *o, const char *name, struc
     }
     check(strcmp(name, "accept") == 0);
     while (value.size > 0)
-        TRY(accept_check(o, info_text_take(&value, ',')));
+        TRY(accept_check(o, slice_take(&value, ',')));
     return OK;
 }
 

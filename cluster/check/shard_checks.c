@@ -76,7 +76,7 @@ static struct followers followers_of(const struct inspected *n)
     struct followers f = {0};
 
     for (struct slice rest = n->info; rest.size > 0;) {
-        const struct slice line = info_text_take(&rest, '\n');
+        const struct slice line = slice_take(&rest, '\n');
 
         if (!slice_starts(line, "slave") || !info_text_lists(line, "state=online"))
             continue;

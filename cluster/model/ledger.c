@@ -58,16 +58,6 @@ void ledger_print(const struct ledger *l, struct buf *out)
 
 /* ---- Parsing ---- */
 
-/* Takes what stands before the next separator, or all the rest, off *text. */
-static struct slice cut(struct slice *text, char separator)
-{
-    const uint8_t *end = text->size > 0 ? memchr(text->data, separator, text->size) : NULL;
-    const struct slice word = slice_of(text->data, end != NULL ? (size_t)(end - text->data) : text->size);
-
-    *text = end != NULL ? slice_of(end + 1, text->size - word.size - 1) : slice_of(text->data, 0);
-    return word;
-}
-
 static bool parse_id(struct slice word, char out[LEDGER_ID_SIZE + 1])
 {
     if (word.size != LEDGER_ID_SIZE)
@@ -103,7 +93,7 @@ static bool parse_move(struct slice word, struct ledger *l)
     if (stage == LEDGER_STAGES || l->move_count == LEDGER_MOVES_MAX)
         return false;
     move.stage = (enum ledger_stage)stage;
-    if (!parse_id(cut(&word, ':'), move.name) || !parse_id(cut(&word, ':'), move.peer) || ledger_find(l, move.name) != NULL)
+    if (!parse_id(slice_take(&word, ':'), move.name) || !parse_id(slice_take(&word, ':'), move.peer) || ledger_find(l, move.name) != NULL)
         return false;
     if (word.size == 0 || !ranges_parse(word, move.slots))
         return false;
@@ -116,19 +106,20 @@ bool ledger_parse(struct slice text, struct ledger *out)
     memset(out->slots, LEDGER_PLAIN, sizeof out->slots);
     out->move_count = 0;
     out->generation = 0;
-    if (text.size > LEDGER_TEXT_MAX || !slice_equal(cut(&text, ' '), SLICE_LITERAL(FORMAT)) || !parse_id(cut(&text, ' '), out->shard))
+    if (text.size > LEDGER_TEXT_MAX || !slice_equal(slice_take(&text, ' '), SLICE_LITERAL(FORMAT)) ||
+        !parse_id(slice_take(&text, ' '), out->shard))
         return false;
-    if (slice_skip(&text, "generation=") && (!num_parse_u64(cut(&text, ' '), &out->generation) || out->generation == 0))
+    if (slice_skip(&text, "generation=") && (!num_parse_u64(slice_take(&text, ' '), &out->generation) || out->generation == 0))
         return false;
     for (size_t i = 0; i < sizeof sets / sizeof *sets; i++) {
         uint8_t bits[SLOT_BYTES] = {0};
-        struct slice word = cut(&text, ' ');
+        struct slice word = slice_take(&text, ' ');
 
         if (!slice_skip(&word, sets[i].prefix) || (word.size > 0 && !ranges_parse(word, bits)) || !set_states(out, bits, sets[i].state))
             return false;
     }
     while (text.size > 0)
-        if (!parse_move(cut(&text, ' '), out))
+        if (!parse_move(slice_take(&text, ' '), out))
             return false;
     return true;
 }

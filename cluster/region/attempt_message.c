@@ -70,19 +70,19 @@ static bool read_id(struct slice word, char out[CLUSTER_ID_SIZE + 1])
 
 static bool take_number(struct slice *text, uint64_t max, uint64_t *out)
 {
-    return num_parse_u64(holdings_cut(text, ' '), out) && *out <= max;
+    return num_parse_u64(slice_take(text, ' '), out) && *out <= max;
 }
 
 static bool take_id(struct slice *text, char out[CLUSTER_ID_SIZE + 1])
 {
-    const struct slice word = holdings_cut(text, ' ');
+    const struct slice word = slice_take(text, ' ');
 
     return slice_is(word, "-") || read_id(word, out);
 }
 
 bool attempt_id_parse(struct slice text, struct attempt_id *out)
 {
-    return num_parse_u64(holdings_cut(&text, ':'), &out->generation) && out->generation <= CODEC_GENERATION_MAX &&
+    return num_parse_u64(slice_take(&text, ':'), &out->generation) && out->generation <= CODEC_GENERATION_MAX &&
            read_id(text, out->coordinator);
 }
 
@@ -99,11 +99,10 @@ static bool take_report(struct slice *text, struct attempt_report *r)
         !take_number(text, UINT64_MAX, &r->copy) || !take_number(text, SYNC_MEMBERS_MAX, &r->min_copies))
         return false;
     r->obstacle = (enum obstacle)obstacle;
-    if (!read_id(holdings_cut(text, ' '), r->shard) || !take_id(text, r->master) || !take_id(text, r->hears) ||
-        !take_id(text, r->undecided))
+    if (!read_id(slice_take(text, ' '), r->shard) || !take_id(text, r->master) || !take_id(text, r->hears) || !take_id(text, r->undecided))
         return false;
-    record = holdings_cut(text, ' ');
-    return (slice_is(record, "-") || sync_record_parse(record, &r->record)) && holdings_parse(holdings_cut(text, ' '), &r->holdings);
+    record = slice_take(text, ' ');
+    return (slice_is(record, "-") || sync_record_parse(record, &r->record)) && holdings_parse(slice_take(text, ' '), &r->holdings);
 }
 
 bool attempt_message_parse(struct slice text, struct attempt_message *m, struct attempt_report *report)
@@ -111,7 +110,7 @@ bool attempt_message_parse(struct slice text, struct attempt_message *m, struct 
     uint64_t type;
 
     *m = (struct attempt_message){0};
-    if (!attempt_id_parse(holdings_cut(&text, ' '), &m->id) || !take_number(&text, ATTEMPT_MESSAGE_TYPES - 1, &type) ||
+    if (!attempt_id_parse(slice_take(&text, ' '), &m->id) || !take_number(&text, ATTEMPT_MESSAGE_TYPES - 1, &type) ||
         !take_number(&text, UINT64_MAX, &m->round) || !take_number(&text, PROMOTION_TIMEOUT_MAX_MS, &m->timeout_ms) ||
         !take_number(&text, UINT64_MAX, &m->offset) || !take_id(&text, m->master))
         return false;

@@ -196,15 +196,6 @@ void holdings_print(const struct holdings *h, struct buf *out)
     }
 }
 
-struct slice holdings_cut(struct slice *text, char separator)
-{
-    const uint8_t *end = text->size > 0 ? memchr(text->data, separator, text->size) : NULL;
-    const struct slice field = end != NULL ? slice_of(text->data, (size_t)(end - text->data)) : *text;
-
-    *text = end != NULL ? slice_of(end + 1, text->size - field.size - 1) : SLICE_LITERAL("");
-    return field;
-}
-
 static bool parse_slots(struct slice text, uint8_t *slots)
 {
     if (text.size != BITMAP_TEXT_BYTES || text.data[0] != 'x')
@@ -223,9 +214,9 @@ static bool parse_part(struct slice text, struct holdings_part *out)
 {
     struct stamp *s = &out->stamp;
 
-    return num_parse_u64(holdings_cut(&text, '.'), &s->generation) && s->generation <= UINT32_MAX &&
-           num_parse_u64(holdings_cut(&text, '.'), &s->clock) && s->clock <= STAMP_CLOCK_MAX &&
-           num_parse_i64(holdings_cut(&text, '='), &s->unix_ms) && s->unix_ms >= 0 && parse_slots(text, out->slots) &&
+    return num_parse_u64(slice_take(&text, '.'), &s->generation) && s->generation <= UINT32_MAX &&
+           num_parse_u64(slice_take(&text, '.'), &s->clock) && s->clock <= STAMP_CLOCK_MAX &&
+           num_parse_i64(slice_take(&text, '='), &s->unix_ms) && s->unix_ms >= 0 && parse_slots(text, out->slots) &&
            (s->generation != 0 || is_empty(out->slots));
 }
 
@@ -237,7 +228,7 @@ bool holdings_parse(struct slice text, struct holdings *out)
     if (text.size == 0 || text.size > HOLDINGS_TEXT_MAX)
         return false;
     for (size_t i = 0; text.size > 0; i++) {
-        if (i == HOLDINGS_PARTS_MAX || !parse_part(holdings_cut(&text, ';'), &h.parts[i]) || slot_mask_overlaps(seen, h.parts[i].slots))
+        if (i == HOLDINGS_PARTS_MAX || !parse_part(slice_take(&text, ';'), &h.parts[i]) || slot_mask_overlaps(seen, h.parts[i].slots))
             return false;
         slot_mask_add(seen, h.parts[i].slots);
         h.leaving_count = i;

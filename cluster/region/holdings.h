@@ -78,9 +78,6 @@ void holdings_print(const struct holdings *h, struct buf *out);
 /* Reads outside bytes. False if they are not the text of holdings; then *out is unchanged. */
 bool holdings_parse(struct slice text, struct holdings *out) WARN_UNUSED;
 
-/* Takes the text up to the separator, or all of it, from the front. */
-struct slice holdings_cut(struct slice *text, char separator);
-
 /* ---- Bitmaps of slots ---- */
 
 void slot_mask_add(uint8_t slots[SLOT_BYTES], const uint8_t other[SLOT_BYTES]);

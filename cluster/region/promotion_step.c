@@ -41,17 +41,17 @@ void promotion_print(const struct cluster *c, struct buf *out)
 
 bool promotion_parse(struct cluster *c, struct slice text)
 {
-    const struct slice stage = holdings_cut(&text, ',');
+    const struct slice stage = slice_take(&text, ',');
     struct participant p = {0};
     uint64_t previous = c->generation;
 
     p.stage = slice_is(stage, "prepared") ? PARTICIPANT_PREPARED : slice_is(stage, "yielded") ? PARTICIPANT_YIELDED : PARTICIPANT_IDLE;
-    if (c->generation == 0 || !slice_is(stage, participant_stage_name(p.stage)) || !attempt_id_parse(holdings_cut(&text, ','), &p.last))
+    if (c->generation == 0 || !slice_is(stage, participant_stage_name(p.stage)) || !attempt_id_parse(slice_take(&text, ','), &p.last))
         return false;
     while (text.size > 0 && p.undecided_count < UNDECIDED_MAX) {
         struct attempt_id *id = &p.undecided[p.undecided_count++];
 
-        if (!attempt_id_parse(holdings_cut(&text, ','), id) || id->generation <= previous || id->generation > p.last.generation)
+        if (!attempt_id_parse(slice_take(&text, ','), id) || id->generation <= previous || id->generation > p.last.generation)
             return false;
         previous = id->generation;
     }

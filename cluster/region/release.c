@@ -253,15 +253,14 @@ bool release_note_parse(struct slice text, struct release_note *out)
     uint64_t *const numbers[] = {&out->clock, &out->withdrawal, &out->consent, &out->seen, &wait, &out->id};
 
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-        if (!num_parse_u64(holdings_cut(&text, ' '), numbers[i]))
+        if (!num_parse_u64(slice_take(&text, ' '), numbers[i]))
             return false;
-    if (out->clock > STAMP_CLOCK_MAX / 2 || wait > RELEASE_PREPARED || !holdings_parse(holdings_cut(&text, ' '), &out->held) ||
-        !holdings_parse(holdings_cut(&text, ' '), &out->next))
+    if (out->clock > STAMP_CLOCK_MAX / 2 || wait > RELEASE_PREPARED || !holdings_parse(slice_take(&text, ' '), &out->held) ||
+        !holdings_parse(slice_take(&text, ' '), &out->next))
         return false;
     out->wait = (enum release_wait)wait;
     for (out->partners.count = 0; text.size > 0; out->partners.count++)
-        if (out->partners.count == RELEASE_PARTNERS_MAX ||
-            !num_parse_u64(holdings_cut(&text, ' '), &out->partners.ids[out->partners.count]))
+        if (out->partners.count == RELEASE_PARTNERS_MAX || !num_parse_u64(slice_take(&text, ' '), &out->partners.ids[out->partners.count]))
             return false;
     return true;
 }

@@ -51,23 +51,12 @@ void slot_ranges_print(const uint8_t bits[SLOTS / 8], char separator, struct buf
     }
 }
 
-/* Returns the text before the separator, and leaves the rest in *text. Without a separator, that is all of it. */
-static struct slice cut_at(struct slice *text, char separator)
-{
-    const uint8_t *end = text->size > 0 ? memchr(text->data, separator, text->size) : NULL;
-    const struct slice first = slice_of(text->data, end != NULL ? (size_t)(end - text->data) : text->size);
-    const size_t used = first.size + (end != NULL);
-
-    *text = slice_of(text->data + used, text->size - used);
-    return first;
-}
-
 bool slot_ranges_next_change(struct slice *lines, struct slot_change *out)
 {
-    struct slice line = cut_at(lines, '\n');
+    struct slice line = slice_take(lines, '\n');
 
     *out = (struct slot_change){.is_gain = slice_skip(&line, REPL_CHANGE_CLAIMING)};
-    if (out->is_gain ? !num_parse_u64(cut_at(&line, ' '), &out->epoch) : !slice_skip(&line, REPL_CHANGE_DROPPING))
+    if (out->is_gain ? !num_parse_u64(slice_take(&line, ' '), &out->epoch) : !slice_skip(&line, REPL_CHANGE_DROPPING))
         return false;
     return slot_ranges_parse(line, out->slots);
 }

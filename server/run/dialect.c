@@ -72,16 +72,6 @@ static bool set_filter_default(struct dialect *d, size_t which, struct slice tex
     return true;
 }
 
-/* Removes the text up to and including the separator, and returns it without the separator. */
-static struct slice take_until(struct slice *text, char separator)
-{
-    const uint8_t *end = text->size > 0 ? memchr(text->data, separator, text->size) : NULL;
-    struct slice taken = end != NULL ? slice_of(text->data, (size_t)(end - text->data)) : *text;
-
-    *text = end != NULL ? slice_of(end + 1, text->size - taken.size - 1) : SLICE_LITERAL("");
-    return taken;
-}
-
 void dialect_format(const struct dialect *d, struct buf *out)
 {
     buf_append_format(out, "%d", (int)d->json);
@@ -94,11 +84,11 @@ bool dialect_parse(struct slice text, struct dialect *out)
     struct dialect d;
     int64_t json;
 
-    if (!num_parse_i64(take_until(&text, ' '), &json) || json < JSON_DIALECT_REDIS || json > JSON_DIALECT_VALKEY)
+    if (!num_parse_i64(slice_take(&text, ' '), &json) || json < JSON_DIALECT_REDIS || json > JSON_DIALECT_VALKEY)
         return false;
     d.json = (enum json_dialect)json;
     for (size_t i = 0; i < FILTER_DEFAULTS; i++)
-        if (!set_filter_default(&d, i, take_until(&text, ' ')))
+        if (!set_filter_default(&d, i, slice_take(&text, ' ')))
             return false;
     if (text.size == 0)
         *out = d;
@@ -111,7 +101,7 @@ bool dialect_parse(struct slice text, struct dialect *out)
 static struct slice take_value(struct slice *reply)
 {
     while (reply->size > 0) {
-        struct slice line = take_until(reply, '\n'), value;
+        struct slice line = slice_take(reply, '\n'), value;
         uint64_t size;
 
         if (line.size < 2 || line.data[0] == '*')

@@ -2,7 +2,6 @@
  * acl_command.c - shows and changes users on all nodes. Each verb becomes a list of edits, which is the same for every node.
  */
 #include "base/alloc.h"
-#include "cluster/admin/info_text.h"
 #include "tools/cluster/commands.h"
 #include "tools/cluster/lockout.h"
 #include "tools/cluster/rollout.h"
@@ -31,7 +30,7 @@ static void add_rule(struct user_edit *edit, struct slice rule)
 static void add_rules(struct user_edit *edit, struct slice line)
 {
     while (line.size > 0) {
-        const struct slice rule = info_text_take(&line, ' ');
+        const struct slice rule = slice_take(&line, ' ');
 
         if (rule.size > 0)
             add_rule(edit, rule);

@@ -17,7 +17,7 @@ bool activity_is_application_command(struct slice name)
         "NULL,acl,auth,client,cluster,command,config,hello,info,latency,memory,ping,proxy,psync,quit,replconf,role,slowlog";
     char text[NAME_SIZE];
 
-    info_text_copy(text, sizeof text, info_text_take(&name, '|'));
+    info_text_copy(text, sizeof text, slice_take(&name, '|'));
     return !info_text_lists(slice_str(others), text);
 }
 
@@ -31,9 +31,9 @@ static uint64_t application_calls(struct slice info)
     uint64_t calls = 0;
 
     while (info.size > 0) {
-        struct slice line = info_text_take(&info, '\n');
+        struct slice line = slice_take(&info, '\n');
 
-        if (slice_skip(&line, "cmdstat_") && activity_is_application_command(info_text_take(&line, ':')))
+        if (slice_skip(&line, "cmdstat_") && activity_is_application_command(slice_take(&line, ':')))
             calls += info_text_item_number(line, "calls");
     }
     return calls;

@@ -53,7 +53,7 @@ static enum err require_lasting(const struct rollout *r, const struct subject *s
         const struct census_node *n = r->settings.nodes[i].node;
 
         for (struct slice rest = info_text_field(census_info(n), "bus_command_line"); rest.size > 0;) {
-            const struct slice name = info_text_take(&rest, ',');
+            const struct slice name = slice_take(&rest, ',');
 
             if (slice_starts(name, subject->prefix))
                 return err_set(ERR_INVALID, "%s has %.*s on its command line: pass --no-save, and then change the command lines too",

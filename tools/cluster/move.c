@@ -3,7 +3,6 @@
  */
 #include "base/num.h"
 #include "cluster/admin/census.h"
-#include "cluster/admin/info_text.h"
 #include "cluster/plan/plan.h"
 #include "tools/cluster/commands.h"
 #include "tools/cluster/regions.h"
@@ -29,7 +28,7 @@ static bool read_slot(struct slice text, uint64_t *out)
 
 static enum err add_range(const char *text, struct slot_set *slots)
 {
-    struct slice end = slice_str(text), start = info_text_take(&end, '-');
+    struct slice end = slice_str(text), start = slice_take(&end, '-');
     uint64_t first, last;
 
     if (!read_slot(start, &first) || !read_slot(end.size > 0 ? end : start, &last) || first > last)
@@ -105,7 +104,7 @@ static enum err stale(void)
 static enum err read_weights(const struct slot_map *m, const struct arguments *a, const struct inventory *inventory, struct plan_goal *goal)
 {
     for (size_t i = 0; i < a->weights.count; i++) {
-        struct slice value = slice_str(a->weights.items[i]), name = info_text_take(&value, '=');
+        struct slice value = slice_str(a->weights.items[i]), name = slice_take(&value, '=');
         const struct node_row *node;
         double weight;
 

@@ -95,13 +95,13 @@ static void print_plan(const struct takeover *t, struct slice plan)
     size_t shards = 0;
 
     for (struct slice rest = plan; rest.size > 0;) {
-        struct slice line = info_text_take(&rest, '\n');
+        struct slice line = slice_take(&rest, '\n');
 
-        if (!slice_starts(info_text_take(&line, ':'), "shard") || info_text_item_number(line, "slots") == 0)
+        if (!slice_starts(slice_take(&line, ':'), "shard") || info_text_item_number(line, "slots") == 0)
             continue;
         if (shards++ == 0)
             printf("The masters in the region %s would be:\n", t->region);
-        print_shard(t, info_text_take(&line, '\r'));
+        print_shard(t, slice_take(&line, '\r'));
     }
     if (info_text_field(plan, "warning").size > 0)
         session_complain("warning: %s", PRINTABLE(info_text_field(plan, "warning")));

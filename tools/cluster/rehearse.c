@@ -47,9 +47,9 @@ static enum err for_each_node(struct rehearsal *r, node_step *step)
 static struct slice client_field(struct slice line, const char *name)
 {
     while (line.size > 0) {
-        struct slice field = info_text_take(&line, ' ');
+        struct slice field = slice_take(&line, ' ');
 
-        if (slice_is(info_text_take(&field, '='), name))
+        if (slice_is(slice_take(&field, '='), name))
             return field;
     }
     return line;
@@ -106,7 +106,7 @@ static enum err require_no_applications(struct rehearsal *r, const struct census
         return OK;
     TRY(ADMIN_ASK(&r->session->admin, &n->endpoint, &list, "CLIENT", "LIST"));
     for (struct slice rest = buf_slice(&list.text); rest.size > 0 && address[0] == '\0';) {
-        const struct slice line = info_text_take(&rest, '\n');
+        const struct slice line = slice_take(&rest, '\n');
 
         if (is_application(line))
             info_text_copy(address, sizeof address, client_field(line, "addr"));
@@ -138,7 +138,7 @@ static void add_host(struct rehearsal *r, struct slice address)
 {
     const bool is_ipv6 = slice_skip(&address, "[");
 
-    add_client(r, info_text_take(&address, is_ipv6 ? ']' : ':'));
+    add_client(r, slice_take(&address, is_ipv6 ? ']' : ':'));
 }
 
 /* The node, and this machine as the node sees it. */

@@ -107,7 +107,7 @@ bool restart_record_is_due(const struct restart_record *r, const struct census_n
     struct slice before = {0};
 
     for (struct slice rest = buf_slice(&r->text); rest.size > 0;) {
-        const struct slice line = info_text_field(info_text_take(&rest, '\n'), n->row.id);
+        const struct slice line = info_text_field(slice_take(&rest, '\n'), n->row.id);
 
         if (line.data != NULL)
             before = info_text_item(line, "run_id");

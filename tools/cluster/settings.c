@@ -5,7 +5,6 @@
 
 #include "base/alloc.h"
 #include "cluster/admin/directive.h"
-#include "cluster/admin/info_text.h"
 #include "tools/cluster/user_access.h"
 
 #include <stdio.h>
@@ -76,7 +75,7 @@ static void take_replies(struct node_settings *n, struct net_call *call)
         struct setting user = {.value = text_of(&users->items[i])};
 
         (void)slice_skip(&user.value, "user ");
-        user.name = info_text_take(&user.value, ' ');
+        user.name = slice_take(&user.value, ' ');
         list_add(&n->lists[SETTING_USER], user);
     }
     for (size_t kind = 0; kind < SETTING_KINDS; kind++)
@@ -225,7 +224,7 @@ void settings_print_value(enum setting_kind kind, struct setting setting)
     } else if (kind == SETTING_USER) {
         for (const char *space = ""; setting.value.size > 0; space = " ") {
             printf("%s", space);
-            settings_print_rule(info_text_take(&setting.value, ' '));
+            settings_print_rule(slice_take(&setting.value, ' '));
         }
     } else if (setting.value.size > 0 && directive_is_secret(setting.name)) {
         printf("(hidden)");

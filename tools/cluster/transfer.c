@@ -7,7 +7,6 @@
 #include "base/clock.h"
 #include "base/words.h"
 #include "cluster/admin/census.h"
-#include "cluster/admin/info_text.h"
 #include "cluster/model/ranges.h"
 
 #include <stdio.h>
@@ -34,7 +33,7 @@ static void slots_of_migration(const struct answer *migration, struct slot_set *
     slot_t first, last;
 
     memset(out, 0, sizeof *out);
-    while (text.size > 0 && ranges_parse_one(info_text_take(&text, ' '), &first, &last))
+    while (text.size > 0 && ranges_parse_one(slice_take(&text, ' '), &first, &last))
         for (unsigned slot = first; slot <= last; slot++)
             out->has[slot] = true;
 }

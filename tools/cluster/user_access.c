@@ -72,7 +72,7 @@ static void apply_password(struct user_access *u, struct slice rule)
 static bool covers(struct slice name, const struct needed *command)
 {
     for (struct slice rest = slice_str(command->groups); rest.size > 0;) {
-        const struct slice group = info_text_take(&rest, ' ');
+        const struct slice group = slice_take(&rest, ' ');
 
         if (group.size == name.size && strncasecmp((const char *)group.data, (const char *)name.data, name.size) == 0)
             return true;
@@ -117,7 +117,7 @@ void user_access_apply(struct user_access *u, struct slice rule)
 void user_access_apply_line(struct user_access *u, struct slice rules)
 {
     while (rules.size > 0)
-        user_access_apply(u, info_text_take(&rules, ' '));
+        user_access_apply(u, slice_take(&rules, ' '));
 }
 
 const char *user_access_lost_command(const struct user_access *before, const struct user_access *after, unsigned duties)

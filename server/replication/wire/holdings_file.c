@@ -35,12 +35,12 @@ void holdings_file_print(const struct holdings_file *f, struct buf *out)
 
 static bool take_number(struct slice *line, uint64_t *out)
 {
-    return num_parse_u64(holdings_cut(line, ' '), out);
+    return num_parse_u64(slice_take(line, ' '), out);
 }
 
 static bool parse_at(struct slice line, struct holdings_at *out)
 {
-    const struct slice replid = holdings_cut(&line, ' ');
+    const struct slice replid = slice_take(&line, ' ');
 
     if (replid.size != HISTORY_ID_BYTES)
         return false;
@@ -66,15 +66,15 @@ bool holdings_file_parse(struct slice text, struct holdings_file *out)
     memset(out, 0, sizeof *out);
     if (!slice_skip(&rest, FIRST_LINE))
         return false;
-    line = holdings_cut(&rest, '\n');
+    line = slice_take(&rest, '\n');
     if (!take_number(&line, &out->copy_id) || !take_number(&line, &out->log_generation) || !parse_at(line, &out->base) ||
-        !parse_staged(holdings_cut(&rest, '\n'), &out->staged))
+        !parse_staged(slice_take(&rest, '\n'), &out->staged))
         return false;
-    for (line = holdings_cut(&rest, '\n'); line.size > 0; out->partners.count++)
+    for (line = slice_take(&rest, '\n'); line.size > 0; out->partners.count++)
         if (out->partners.count == RELEASE_PARTNERS_MAX || !take_number(&line, &out->partners.ids[out->partners.count]))
             return false;
     text.size -= rest.size;
-    return num_parse_u64(holdings_cut(&rest, '\n'), &sum) && sum == hash_sum(text) && rest.size == 0;
+    return num_parse_u64(slice_take(&rest, '\n'), &sum) && sum == hash_sum(text) && rest.size == 0;
 }
 
 void holdings_mark_print(const struct holdings *h, struct buf *out)
@@ -91,9 +91,9 @@ bool holdings_mark_find(struct slice command, struct slice *text)
 {
     if (!slice_skip(&command, "*2\r\n$4\r\nPING\r\n$"))
         return false;
-    (void)holdings_cut(&command, '\n');
+    (void)slice_take(&command, '\n');
     if (!slice_skip(&command, HOLDINGS_MARK))
         return false;
-    *text = holdings_cut(&command, '\r');
+    *text = slice_take(&command, '\r');
     return true;
 }

@@ -24,16 +24,6 @@ static bool set_job(struct slice name, struct slot_command *out)
     return true;
 }
 
-/* Returns the text before the separator, or all of it, and removes that and the separator from *text. */
-static struct slice cut(struct slice *text, char separator)
-{
-    const uint8_t *end = text->size > 0 ? memchr(text->data, separator, text->size) : NULL;
-    struct slice part = slice_of(text->data, end != NULL ? (size_t)(end - text->data) : text->size);
-
-    *text = end != NULL ? slice_of(end + 1, text->size - part.size - 1) : (struct slice){0};
-    return part;
-}
-
 /* ---- Redis ---- */
 
 static enum slot_action parse_trimslots(const struct slice *argv, size_t argc, struct slot_command *out)
@@ -54,19 +44,19 @@ static enum slot_action parse_task(struct slice text, struct slot_command *out)
 
     if (text.size == 0)
         return SLOT_NO_ACTION;
-    if (!set_job(cut(&text, ':'), out))
+    if (!set_job(slice_take(&text, ':'), out))
         return SLOT_MALFORMED;
-    (void)cut(&text, ':'); /* source */
-    (void)cut(&text, ':'); /* target */
-    operation = cut(&text, ':');
-    state = cut(&text, ':');
+    (void)slice_take(&text, ':'); /* source */
+    (void)slice_take(&text, ':'); /* target */
+    operation = slice_take(&text, ':');
+    state = slice_take(&text, ':');
     if (slice_is(operation, "migrate"))
         return SLOT_NO_ACTION;
     if (!slice_is(operation, "import") || text.size == 0)
         return SLOT_MALFORMED;
-    for (struct slice ranges = cut(&text, ':'); ranges.size > 0;) {
-        struct slice last = cut(&ranges, ' ');
-        struct slice first = cut(&last, '-');
+    for (struct slice ranges = slice_take(&text, ':'); ranges.size > 0;) {
+        struct slice last = slice_take(&ranges, ' ');
+        struct slice first = slice_take(&last, '-');
 
         if (!add_range(first, last, out))
             return SLOT_MALFORMED;

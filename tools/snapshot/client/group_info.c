@@ -7,16 +7,6 @@
 
 #define NODE_PREFIX "group_node"
 
-/* Takes the text before the separator from *rest, or all of it. */
-static struct slice take_until(struct slice *rest, char separator)
-{
-    const uint8_t *end = rest->size > 0 ? memchr(rest->data, separator, rest->size) : NULL;
-    struct slice taken = end != NULL ? slice_of(rest->data, (size_t)(end - rest->data)) : *rest;
-
-    *rest = end != NULL ? slice_of(end + 1, rest->size - taken.size - 1) : SLICE_LITERAL("");
-    return taken;
-}
-
 static void copy_text(char *to, size_t room, struct slice value)
 {
     memset(to, 0, room);
@@ -26,7 +16,7 @@ static void copy_text(char *to, size_t room, struct slice value)
 static void parse_node(struct slice fields, struct group_info_node *node)
 {
     while (fields.size > 0) {
-        struct slice value = take_until(&fields, ','), name = take_until(&value, '=');
+        struct slice value = slice_take(&fields, ','), name = slice_take(&value, '=');
 
         if (slice_is(name, "host"))
             copy_text(node->host, sizeof node->host, value);
@@ -54,7 +44,7 @@ void group_info_parse(struct slice text, struct group_info *out)
 {
     memset(out, 0, sizeof *out);
     while (text.size > 0) {
-        struct slice line = take_until(&text, '\n'), value = take_until(&line, '\r'), name = take_until(&value, ':');
+        struct slice line = slice_take(&text, '\n'), value = slice_take(&line, '\r'), name = slice_take(&value, ':');
 
         if (slice_is(name, "group_name"))
             out->is_group = value.size > 0;
