@@ -175,8 +175,9 @@ static msec_t handshake_limit(const struct cluster *c)
 }
 
 /*
- * Nobody repeats a MEET command, and redis-cli waits for its result forever. So it outlasts a stall of either node that exceeds a short
- * node timeout. A peer that has accepted the connection gets a new one, because the old one may be dead. False: it is given up.
+ * Returns whether the handshake of a MEET command may go on after the node timeout. Nobody repeats that command, and redis-cli waits for
+ * its result forever, so the handshake must survive a stall of either node. It goes on for up to STALLED_MEET_MS if this node has stalled,
+ * or if the peer accepts connections. A connection that has stayed silent for a node timeout is replaced, because it may be dead.
  */
 static bool prolong_meet(struct cluster *c, struct node *n)
 {

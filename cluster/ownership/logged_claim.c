@@ -67,7 +67,10 @@ void logged_claim_apply_losses(struct cluster *c)
             slots_set_unclaimed(c, (slot_t)s, true);
 }
 
-/* If the bus shows the master as the owner with the logged epoch, it may also know already that the slot has been passed on. */
+/*
+ * Whether the log shows a gain of the slot that the bus has not brought yet. If the owner on the bus has at least the logged epoch, the
+ * bus is as new as the log and decides alone, because it may also know that the slot has been passed on since.
+ */
 static bool is_gained(const struct cluster *c, slot_t slot)
 {
     const struct logged_claim *logged = &c->ownership->inherit.logged;
