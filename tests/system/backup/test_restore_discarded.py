@@ -1,0 +1,168 @@
+"""A promotion that has been discarded does not hide production's backups and archive."""
+import json
+import shutil
+import time
+from typing import Any
+
+from harness.cluster_tool import tool
+from harness.in_sync import ask
+from harness.regions import RegionCluster, RegionGroup, Regions, start_with_files_from_before_standby
+from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, wait_restorable, write
+from harness.restoring import now
+from harness.runner import equal, test, true
+from harness.server import temporary_folder, wait_until
+from harness.snapshots import Repository, archiving
+
+
+def discard_promotion(r: Regions, repository: Repository) -> None:
+    """The regions run in turns and so do not meet, as if their link were cut."""
+    write(r, "old")
+    repository.backup(r.east[0])
+    stop_standby(r)
+    lose_active_region(r)
+    write(r, "test")
+    down = now()
+    repository.backup(r.west[0])
+    wait_archived(r)
+    time.sleep(2)  # a shorter silence of the east would not show that it was down
+    r.kill(r.west)
+    r.exchange_roles()
+    r.start(r.east)
+    r.settle()
+    write(r, "during")
+    during = now()
+    wait_archived(r)
+    wait_restorable(r.masters()[0], "0")
+    equal(keys(repository, "--until=latest", "--ignore-generation=2"), "during old")
+    true("no promotion" in (text := repository.run("list", "--ignore-generation=7", status=1)), text)
+    text = repository.run("export", "--allow-incomplete", "latest", temporary_folder() + "/dump.rdb")
+    true("--ignore-generation 2" in text, text)
+
+    done = r.east[0].tool("remove", r.east[0].address, "--region", "west")
+    equal(done.returncode, 0, done.stdout + done.stderr)
+    write(r, "new")
+    wait_archived(r)
+    equal(keys(repository, "--until=latest"), "during new old")
+    equal(keys(repository, f"--until={during}"), "during old")
+    wait_restorable(r.masters()[0], "1")
+    repository.backup(r.east[0])
+    discarded, = (o["id"] for o in json.loads(repository.run("list", "--json"))["owners"] if o["origin"] == "discarded")
+    true("was down" in (text := repository.run("export", f"--until={down}", "latest", temporary_folder() + "/dump.rdb", status=1)), text)
+    equal(keys(repository, f"--until={down}", f"--owner={discarded}"), "old test")
+    repository.run("prune", "--keep-last=1")
+    equal([keys(repository), keys(repository, f"--owner={discarded}")], ["during new old", "old test"])
+    repository.run("prune", "--all", f"--owner={discarded}")
+    repository.run("verify", "--report", f"--port={r.east[0].port}")
+
+
+@test("the backups and the archive of a cluster count again once it has removed a standby that was promoted for a test", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=2, **options) as r:
+        discard_promotion(r, repository)
+
+
+@test("the backups and the archive of a group count again once it has removed a standby that was promoted for a test", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(witnesses=1, **options) as r:
+        discard_promotion(r, repository)
+
+
+@test("a group that starts with files from before its standby discards no promotion until the removal is confirmed", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(**options) as r:
+        write(r, "old")
+        repository.backup(r.east[0])
+        stop_standby(r)
+        lose_active_region(r)
+        write(r, "west")
+        wait_archived(r)
+        r.kill(r.west)
+        r.exchange_roles()
+        start_with_files_from_before_standby(r, r.east)
+        wait_until(lambda: all("region_removal_unconfirmed" in node.state() for node in r.east), 60, "the east drops the standby")
+        r.kill(r.east)
+        r.start(r.east)
+        write(r, "east")
+        time.sleep(3)  # a log that goes on without the standby's marks is the sign of a removal by version 0.8
+        wait_archived(r)
+        repository.run("backup", f"--port={r.east[0].port}")
+        equal([o["origin"] for o in json.loads(repository.run("list", "--json"))["owners"]], ["original"])
+        equal(keys(repository, "--until=latest"), "old west")
+        true("no member is in the region" in (text := tool("remove", r.east[0].address, "--region", "wset", status=1)), text)
+        equal({node.state().get("region_removed_standby") for node in r.east}, {"west"})
+        tool("remove", r.east[0].address, "--region", "west")
+        wait_restorable(r.masters()[0], "1")
+        equal(keys(repository, "--until=latest"), "east old")
+
+
+@test("without an archive, latest is refused once a replaced group has outlived the promotion, until it has removed it", seconds=400)
+def _() -> None:
+    repository = Repository()
+    with RegionGroup(witnesses=1) as r:
+        stop_standby(r)
+        lose_active_region(r)
+        write(r, "test")
+        repository.backup(r.west[0])
+        outlived = time.time() + 30
+        r.kill(r.west)
+        r.exchange_roles()
+        r.start(r.east)
+        r.settle()
+        write(r, "new")
+        wait_until(lambda: time.time() > outlived, 60, "the promoted region is overdue", 0.5)
+        repository.backup(r.east[0], status=1)
+        refused(repository, "--ignore-generation 2")
+        true("status:gap" in repository.run("verify", status=1), "verify agrees")
+        equal([keys(repository, "--allow-incomplete"), keys(repository, "--ignore-generation=2")], ["test", "new"])
+        equal(r.east[0].tool("remove", r.east[0].address, "--region", "west").returncode, 0)
+        repository.backup(r.east[0])
+        equal(keys(repository), "new")
+
+
+@test("production counts again when machines that were promoted for a test are rolled back and return as its standby", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, **options) as r:
+        repository.backup(r.east[0])
+        stop_standby(r)
+        snapshot = shutil.copytree(r.west[0].folder, temporary_folder() + "/snapshot")
+        lose_active_region(r)
+        write(r, "test")
+        wait_archived(r)
+        r.kill(r.west)
+        shutil.rmtree(r.west[0].folder)
+        shutil.move(snapshot, r.west[0].folder)
+        r.exchange_roles()
+        r.start(r.east)
+        write(r, "new")
+        wait_restorable(r.east[0], "0")
+        r.start(r.west)
+        wait_restorable(r.east[0], "1")
+        wait_archived(r)
+    equal(keys(repository, "--until=latest"), "new")
+
+
+@test("the old standby of a restored cluster is not promoted unasked, and does not become the latest if it is", seconds=240)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, **options) as r:
+        east, west = r.nodes
+        write(r, "old")
+        repository.backup(east)
+        r.wait_caught_up()
+        east.kill()
+        repository.run("restore", f"--nodes={east.address}", "latest", restored := temporary_folder())
+        east.folder = restored
+        east.start()
+        write(r, "new")
+        wait_archived(r)
+        wait_until(lambda: "noaddr" in ask(west, "CLUSTER", "NODES"), 60, "the standby finds another node at that address")
+        wait_until(lambda: "possible:1" in ask(west, "CLUSTER", "REGION", "PLAN"), 60, "its master seems lost")
+        true("--ignore-active" in tool("promote", west.address, "--yes", status=1), "promote finds the restored cluster")
+        tool("promote", west.address, "--yes", "--ignore-active")
+        r.exchange_roles()
+        wait_archived(r)
+    true("--owner" in (text := repository.run("export", "--until=latest", "latest", temporary_folder() + "/dump.rdb", status=1)), text)
