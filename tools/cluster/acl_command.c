@@ -209,8 +209,9 @@ static void copy_user(struct edits *edits, const struct node_settings *model, st
         return;
     edit = add_edit(edits, name);
     edit->deletes = rules.data == NULL;
-    if (!edit->deletes)
-        add_rule(edit, SLICE_LITERAL("reset"));
+    if (edit->deletes)
+        return;
+    add_rule(edit, SLICE_LITERAL("reset"));
     add_rules(edit, rules);
 }
 
