@@ -31,7 +31,7 @@ static enum err add_range(const char *text, struct slot_set *slots)
     struct slice end = slice_str(text), start = slice_take(&end, '-');
     uint64_t first, last;
 
-    if (!read_slot(start, &first) || !read_slot(end.size > 0 ? end : start, &last) || first > last)
+    if (!read_slot(start, &first) || !read_slot(strchr(text, '-') != NULL ? end : start, &last) || first > last)
         return err_set(ERR_INVALID, "%s: not a slot range of the form A-B", text);
     for (; first <= last && first < SLOTS; first++)
         slots->has[first] = true;

@@ -64,6 +64,8 @@ def _() -> None:
         for which in (("--range", "0-99"), ("--from", a.address, "--slots", 100)):
             true("100 slots: 0-99" in tool("move", a.address, "--to", b.address, *which, "--simulate"), "the plan")
         tool("move", a.address, "--to", b.address, "--from", a.address, "--slots", -1, status=2)
+        for half in ("5-", "-5", "5-6-"):
+            true("not a slot range" in tool("move", a.address, "--to", b.address, f"--range={half}", status=1), half)
         tool("cancel", a.address, "--simulate", status=2)
         equal(sorted(tool("status", a.address).splitlines()), before)
         c.kill()
