@@ -33,6 +33,7 @@ room(cluster
         failover/turn.c
         failover/vote.c
         group/contact.c
+        group/expected_standby.c
         group/founding.c
         group/group.c
         group/group_step.c

@@ -298,8 +298,11 @@ unsigned report_reachable_standby_nodes(const struct cluster *c)
 
 msec_t report_standby_silence_ms(const struct cluster *c)
 {
-    msec_t longest_ms = c->standby_count == 0 && c->region->removal_is_unconfirmed ? -1 : 0;
+    const struct expected_standby *expected = &c->region->expected;
+    msec_t longest_ms = 0;
 
+    if (expected->exists && (c->standby_count == 0 || expected->has_unknown_node))
+        return -1;
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 

@@ -110,8 +110,8 @@ bool report_slot_is_mine(const struct cluster *c, slot_t slot);
 unsigned report_reachable_standby_nodes(const struct cluster *c);
 
 /*
- * Every standby node has answered in this generation within so many milliseconds. 0 if there is none, and -1 if one is out of reach or its
- * removal is unconfirmed.
+ * Every standby node has answered in this generation within so many milliseconds. 0 if there is none, and -1 if one is out of reach, or if
+ * a group expects standby nodes that this node does not know.
  */
 msec_t report_standby_silence_ms(const struct cluster *c);
 

@@ -14,6 +14,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/failover/diagnosis.h"
 #include "cluster/group/contact.h"
+#include "cluster/group/expected_standby.h"
 #include "cluster/group/founding.h"
 #include "cluster/group/membership.h"
 #include "cluster/group/switchover.h"
@@ -230,6 +231,7 @@ static bool renew_hello(struct cluster *c)
     bool changed;
 
     h.flags |= unlisted_standby_flags(c);
+    expected_standby_describe(c, &h);
     h.copy = sync_self(c).copy;
     h.server = c->config.group.server;
     memcpy(h.name, c->config.group.name, sizeof h.name);
@@ -253,9 +255,10 @@ static bool renew_hello(struct cluster *c)
 void group_send(struct cluster *c)
 {
     struct group_core *g = c->group;
+    const unsigned standby_flags = HELLO_LISTS_STANDBY | HELLO_KEEPS_STANDBY | HELLO_EXPECTS_STANDBY; /* they change only in a review */
     bool changed = false;
 
-    if (g->review_due || record_is_new(c) || own_flags(c) != (g->hello.flags & ~(unsigned)(HELLO_LISTS_STANDBY | HELLO_KEEPS_STANDBY))) {
+    if (g->review_due || record_is_new(c) || own_flags(c) != (g->hello.flags & ~standby_flags)) {
         changed = renew_hello(c);
         waiting_update(c);
     }

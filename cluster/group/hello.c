@@ -10,9 +10,11 @@
  *      40   56 digests of 7 node ids      178    2 bus port
  *      96    2 flags                      180      three texts: host, group name, record
  *
- * With HELLO_LONG_LIST, the digests of 7 more node ids follow.
+ * With HELLO_LONG_LIST, the digests of 7 more node ids follow. With HELLO_EXPECTS_STANDBY, the name of that region comes last.
  */
 #include "cluster/group/hello.h"
+
+#include "cluster/model/codec.h"
 
 static void put(struct buf *out, uint64_t value, size_t size)
 {
@@ -56,6 +58,8 @@ void hello_write(const struct hello *h, struct buf *out)
     buf_free(&record);
     for (unsigned i = GROUP_NODES_MAX; i < GROUP_LIST_MAX && (h->flags & HELLO_LONG_LIST) != 0; i++)
         put(out, h->listed[i], 8);
+    if ((h->flags & HELLO_EXPECTS_STANDBY) != 0)
+        put_text(out, slice_str(h->standby));
 }
 
 /* After a failure, everything reads as empty. */
@@ -132,6 +136,9 @@ bool hello_read(struct slice bytes, struct hello *out)
     record = take(&r, get16(&r));
     for (unsigned i = GROUP_NODES_MAX; i < GROUP_LIST_MAX && (h.flags & HELLO_LONG_LIST) != 0; i++)
         h.listed[i] = get(&r, 8);
+    if ((h.flags & HELLO_EXPECTS_STANDBY) != 0)
+        get_text(&r, h.standby, sizeof h.standby);
+    r.failed |= !codec_region_valid(h.standby);
     if (r.failed || kind > GROUP_KIND_WITNESS || (h.address.host[0] != '\0' && !group_host_valid(h.address.host)))
         return false;
     if (kind == GROUP_KIND_NEW ? record.size > 0 : !sync_record_parse(record, &h.record) || h.record.mark != SYNC_ON)

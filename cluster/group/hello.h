@@ -14,7 +14,8 @@ enum hello_flag {
     HELLO_SERVES = 1 << 2,    /* a master leads, or a replica's link is up */
     HELLO_LONG_LIST = 1 << 3, /* the list has more than GROUP_NODES_MAX nodes */
     HELLO_LISTS_STANDBY = 1 << 4,
-    HELLO_KEEPS_STANDBY = 1 << 5, /* its list lacks the standby, which has remained a member */
+    HELLO_KEEPS_STANDBY = 1 << 5,   /* its list lacks the standby, which has remained a member */
+    HELLO_EXPECTS_STANDBY = 1 << 6, /* as far as it knows, the standby has not been removed on request */
 };
 
 struct hello {
@@ -29,7 +30,8 @@ struct hello {
     struct group_server server;
     struct group_address address; /* where the node has found itself; the host is "" if it has not. Only host and ports are sent */
     char name[GROUP_NAME_SIZE];
-    struct sync_record record; /* its shard id is the group's id. The term is 0 if and only if the kind is GROUP_KIND_NEW */
+    char standby[GROUP_REGION_SIZE]; /* with HELLO_EXPECTS_STANDBY: the name of that region, if it is known */
+    struct sync_record record;       /* its shard id is the group's id. The term is 0 if and only if the kind is GROUP_KIND_NEW */
 };
 
 void hello_write(const struct hello *h, struct buf *out);

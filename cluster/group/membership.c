@@ -12,6 +12,7 @@
 #include "cluster/bus/link.h"
 #include "cluster/failover/role.h"
 #include "cluster/group/contact.h"
+#include "cluster/group/expected_standby.h"
 #include "cluster/group/unlisted_standby.h"
 #include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
@@ -190,6 +191,7 @@ void membership_review(struct cluster *c)
     follow_record(c, record);
     note_unlisted_witnesses(c, record);
     unlisted_standby_review(c);
+    expected_standby_review(c);
     forget_former_nodes(c, record);
 }
 

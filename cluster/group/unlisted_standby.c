@@ -2,7 +2,7 @@
  * unlisted_standby.c - a configuration file that lacks the standby is either old or a removal, and does not say which.
  *
  * (1) A standby that does not answer after the start is removed, once no other node of this region lists it. That is how an operator
- *     removes one by editing the files. Until CONFIG SET confirms it, the node does not tell its repository that promotions are void.
+ *     removes one by editing the files. Its promotions count in the repository until CONFIG SET confirms that (expected_standby.c).
  * (2) A standby that has answered such a node remains a member, also across restarts, until CONFIG SET gives a node a list.
  * (3) Its promotion then stops this node, but is not adopted. So neither both regions serve, nor does a removed one undo any write.
  * (4) If it falls silent without a promotion, it has been stopped for its removal, or the link is cut. It is then dormant: nothing
@@ -10,11 +10,8 @@
  */
 #include "cluster/group/unlisted_standby.h"
 
-#include <stdio.h>
-
 #include "cluster/group/contact.h"
 #include "cluster/region/adoption.h"
-#include "cluster/region/standby.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -74,19 +71,6 @@ static void set_fate(struct cluster *c, enum standby_fate fate)
     c->region->standby_fate = fate;
 }
 
-static void review_confirmation(struct cluster *c, bool is_lacking)
-{
-    struct region_state *r = c->region;
-    const bool is_decided = c->config.group.was_set_live || (c->standby_count > 0 && contact_lists_standby(c));
-    const bool is_unconfirmed = is_lacking || (r->removal_is_unconfirmed && !is_decided);
-
-    if (r->removal_is_unconfirmed == is_unconfirmed)
-        return;
-    r->removal_is_unconfirmed = is_unconfirmed;
-    snprintf(r->removed, sizeof r->removed, "%s", is_unconfirmed ? standby_name(c) : "");
-    cluster_changed_durable(c);
-}
-
 void unlisted_standby_review(struct cluster *c)
 {
     struct region_state *r = c->region;
@@ -94,7 +78,6 @@ void unlisted_standby_review(struct cluster *c)
     const bool is_lacking = list_lacks_standby(c), answers = standby_answers(c);
     const unsigned neighbours = neighbours_flags(c);
 
-    review_confirmation(c, is_lacking);
     if (!is_lacking)
         set_fate(c, STANDBY_UNDECIDED);
     else if (r->standby_fate == STANDBY_UNDECIDED && (answers || standby_was_active(c) || (neighbours & HELLO_KEEPS_STANDBY) != 0))

@@ -32,6 +32,14 @@ struct removals {
 /* Of a standby that a group's list lacks. In nodes.conf: never renumber. */
 enum standby_fate { STANDBY_UNDECIDED, STANDBY_KEPT, STANDBY_PROMOTED };
 
+/* A group's standby that has not been removed on request (cluster/group/expected_standby.h). The first two fields are in nodes.conf. */
+struct expected_standby {
+    bool exists;
+    char name[CLUSTER_REGION_SIZE]; /* "" if it is not known */
+    bool is_listed;
+    bool has_unknown_node; /* the list has a standby node that is not in the table */
+};
+
 struct region_state {
     struct holdings_state *holdings; /* owned */
 
@@ -52,8 +60,7 @@ struct region_state {
     bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
     bool standby_is_dormant;  /* and that standby has fallen silent */
     enum standby_fate standby_fate;
-    bool removal_is_unconfirmed;       /* only a configuration file has asked for the standby's removal; in nodes.conf */
-    char removed[CLUSTER_REGION_SIZE]; /* the name of that standby, or "" if it was never known; in nodes.conf */
+    struct expected_standby expected;
 
     struct promotion_state *promotion; /* owned */
 };

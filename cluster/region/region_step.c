@@ -38,7 +38,7 @@ void region_state_free(struct region_state *r)
 
 /* ---- nodes.conf ---- */
 
-#define UNCONFIRMED_REMOVAL "unconfirmedRemoval-" /* the region is part of the name, because older versions skip only numbers */
+#define EXPECTED_STANDBY "expectedStandby-" /* the region is part of the name, because older versions skip only numbers */
 
 /* The activation is no number, so versions without regions refuse the file. */
 void region_print(const struct cluster *c, struct buf *out)
@@ -52,21 +52,20 @@ void region_print(const struct cluster *c, struct buf *out)
         buf_append_str(out, " displaced 1");
     if (c->region->standby_fate != STANDBY_UNDECIDED)
         buf_append_format(out, " unlistedStandby %d", c->region->standby_fate);
-    if (c->region->removal_is_unconfirmed)
-        buf_append_format(out, " " UNCONFIRMED_REMOVAL "%s 1", c->region->removed);
+    if (c->region->expected.exists)
+        buf_append_format(out, " " EXPECTED_STANDBY "%s 1", c->region->expected.name);
     promotion_print(c, out);
 }
 
-static bool parse_unconfirmed_removal(struct cluster *c, struct slice region)
+static bool parse_expected_standby(struct cluster *c, struct slice region)
 {
-    struct region_state *r = c->region;
+    struct expected_standby *expected = &c->region->expected;
 
-    if (!cluster_is_group(c) || region.size >= sizeof r->removed)
+    if (!cluster_is_group(c) || region.size >= sizeof expected->name)
         return false;
-    memcpy(r->removed, region.data, region.size);
-    r->removed[region.size] = '\0';
-    r->removal_is_unconfirmed = true;
-    return codec_region_valid(r->removed);
+    *expected = (struct expected_standby){.exists = true};
+    memcpy(expected->name, region.data, region.size);
+    return codec_region_valid(expected->name);
 }
 
 bool region_parse(struct cluster *c, struct slice name, struct slice text, bool *good)
@@ -79,8 +78,8 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
     } else if (slice_equal(name, SLICE_LITERAL("unlistedStandby"))) {
         c->region->standby_fate = slice_equal(text, SLICE_LITERAL("2")) ? STANDBY_PROMOTED : STANDBY_KEPT;
         *good = cluster_is_group(c) && c->generation > 0;
-    } else if (slice_skip(&name, UNCONFIRMED_REMOVAL)) {
-        *good = parse_unconfirmed_removal(c, name);
+    } else if (slice_skip(&name, EXPECTED_STANDBY)) {
+        *good = parse_expected_standby(c, name);
     } else if (slice_equal(name, SLICE_LITERAL("attempts"))) {
         *good = promotion_parse(c, text);
     } else {
@@ -184,7 +183,8 @@ struct region_status region_status(const struct cluster *c)
         .standby = node_is_standby(c->myself),
         .standby_nodes = c->standby_count,
         .standby_copies = standby_copies(c),
-        .removal_is_unconfirmed = c->region->removal_is_unconfirmed && c->standby_count == 0,
+        .expects_standby = c->region->expected.exists,
+        .removal_is_unconfirmed = c->region->expected.exists && !c->region->expected.is_listed && c->standby_count == 0,
     };
 
     memcpy(status.name, c->myself->region, sizeof status.name);
@@ -192,7 +192,7 @@ struct region_status region_status(const struct cluster *c)
     if (c->region->standby_is_dormant)
         snprintf(status.dormant, sizeof status.dormant, "%s", standby_name(c));
     if (status.removal_is_unconfirmed)
-        memcpy(status.removed, c->region->removed, sizeof status.removed);
+        memcpy(status.removed, c->region->expected.name, sizeof status.removed);
     return status;
 }
 
@@ -206,7 +206,8 @@ void region_report(struct cluster *c)
     struct region_status status = region_status(c), *last = &c->region->reported, *copy;
 
     if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies &&
-        strcmp(status.dormant, last->dormant) == 0 && status.removal_is_unconfirmed == last->removal_is_unconfirmed)
+        strcmp(status.dormant, last->dormant) == 0 && status.expects_standby == last->expects_standby &&
+        status.removal_is_unconfirmed == last->removal_is_unconfirmed && strcmp(status.removed, last->removed) == 0)
         return;
     if (!is_same_role(&status, last) && status.generation > 0)
         action_log(c, LOG_NOTICE, "Region %s is active in generation %" PRIu64 ". This node is %s", status.active, status.generation,

@@ -116,7 +116,7 @@ const char *region_refuses_name(const struct cluster *c, const char *name)
 {
     if (strcmp(name, c->myself->region) == 0)
         return NULL;
-    if (name[0] == '\0' && c->standby_count == 0 && c->region->removal_is_unconfirmed) /* its backups must still show their generation */
+    if (name[0] == '\0' && c->standby_count == 0 && c->region->expected.exists) /* its backups must still show their generation */
         return "cairn-cluster remove --region has not confirmed the removal of the standby";
     if (c->generation <= 1 && c->standby_count == 0)
         return NULL;
