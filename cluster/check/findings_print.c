@@ -73,6 +73,11 @@ static bool has_dormant_standby(struct slice info)
     return info_text_field(info, "region_dormant_standby").size > 0;
 }
 
+static bool has_unconfirmed_removal(struct slice info)
+{
+    return info_text_is(info, "region_removal_unconfirmed", "1");
+}
+
 static const struct note {
     bool (*applies)(struct slice info);
     const char *text;
@@ -83,6 +88,9 @@ static const struct note {
     {has_dormant_standby,
      "A standby that group-nodes lacks does not answer, but its promotion would still stop this region. List its nodes, or finish its "
      "removal with `cairn-cluster remove --region`."},
+    {has_unconfirmed_removal,
+     "group-nodes lacks a standby that nobody has removed on request, so a promotion of it still counts in the backups. INFO region names "
+     "it. List its nodes, or confirm its removal with `cairn-cluster remove --region`."},
     {0},
 };
 
