@@ -282,6 +282,28 @@ static enum err require_safe(const struct change *c)
     return OK;
 }
 
+/* Any new list confirms the removal of a standby that only a file has dropped, and thereby discards the backups of its promotion. */
+static enum err check_dropped_standby(const struct change *c)
+{
+    const struct slice dropped = census_dropped_standby(c->census, ""), info = census_info(c->master);
+    char name[NODE_TABLE_REGION_SIZE];
+
+    if (dropped.data == NULL || c->wanted->removes_standby)
+        return OK;
+    info_text_copy(name, sizeof name, dropped);
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
+        if (!e->leaves && e->node->row.is_standby && strcmp(e->node->row.region, name) == 0)
+            return OK;
+    if (info_text_is(info, "archive_enabled", "1") && !info_text_is(info, "archive_restorable", "1"))
+        return err_set(ERR_INVALID,
+                       "group-nodes lacks the standby \"%s\", and the archive does not rule out that it has been promoted. A new list "
+                       "would discard that promotion. Put its nodes back into the files, or confirm its removal with remove --region",
+                       name);
+    admin_warn(c->admin, "this change confirms the removal of the standby \"%s\", so a promotion of it will not count in the backups",
+               name);
+    return OK;
+}
+
 /* ---- Applying a list ---- */
 
 static bool lists_standby(const struct change *c)
@@ -346,6 +368,8 @@ static bool is_applied(const struct change *c, const struct census *now, struct 
 {
     const struct slice voters = info_text_field(info, "sync_witness_ids");
 
+    if (c->wanted->removes_standby && info_text_is(info, "region_removal_unconfirmed", "1"))
+        return false;
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
         const struct census_node *n = NULL;
 
@@ -444,6 +468,7 @@ static enum err run(struct change *c)
     TRY(read_entries(c));
     TRY(require_sound_standby(c));
     TRY(require_safe(c));
+    TRY(check_dropped_standby(c));
     for (struct entry *e = c->entries; e < c->entries + c->count; e++) {
         e->is_listed &= !e->leaves || e->node->answered;
         listed[e->node->row.is_standby] += e->is_listed;

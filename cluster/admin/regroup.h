@@ -12,7 +12,8 @@ struct regroup {
     size_t joining_count;
     const struct net_endpoint *leaving; /* those that are not listed have left already */
     size_t leaving_count;
-    bool simulate; /* only announce the steps */
+    bool removes_standby; /* the operator has asked for that by the region's name */
+    bool simulate;        /* only announce the steps */
 
     void (*announce)(void *context, const char *step);
     void *context;

@@ -33,20 +33,44 @@ struct reshape {
     char shard_of[NODE_TABLE_ID_SIZE];
     bool had_steps;
     char marker[PATH_MAX]; /* of remove: a file that exists from its first step to its end */
+    bool continues;        /* an earlier run has left its marker */
 };
 
 /* ---- Continuing a removal ---- */
 
 /* The cluster keeps no trace of a forgotten node, so only the marker tells its name from a mistyped one. */
-static void name_marker(struct reshape *r)
+static void name_marker(struct reshape *r, const char *member)
 {
     const char *region = r->arguments->region;
     uint64_t names = region != NULL ? hash_sum(slice_str(region)) : 0;
 
     for (size_t i = 0; i < r->leaving_names.count; i++)
         names += hash_sum(slice_str(r->leaving_names.items[i]));
-    if ((r->leaving_names.count > 0 || region != NULL) && !r->replaces)
-        state_file_path(r->marker, "remove-%016llx", (unsigned long long)names);
+    state_file_path(r->marker, "remove-%016llx-%s", (unsigned long long)names, member);
+}
+
+/* Other clusters have the same names, so the marker also has the ID of a member. */
+static bool has_marker(struct reshape *r, const struct census *c)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        name_marker(r, c->nodes[i].row.id);
+        if (c->nodes[i].is_member && access(r->marker, F_OK) == 0)
+            return true;
+    }
+    r->marker[0] = '\0';
+    return false;
+}
+
+static void name_new_marker(struct reshape *r, const struct census *c)
+{
+    for (size_t i = 0; i < c->count && r->marker[0] == '\0'; i++) {
+        bool stays = c->nodes[i].is_member && c->nodes[i].row.id[0] != '\0';
+
+        for (size_t j = 0; j < r->leaving_count; j++)
+            stays &= strcmp(r->leaving_ids[j], c->nodes[i].row.id) != 0;
+        if (stays)
+            name_marker(r, c->nodes[i].row.id);
+    }
 }
 
 /* If the marker cannot be written, a second run asks the operator to leave the forgotten nodes out. */
@@ -183,23 +207,20 @@ static void add_leaving(struct reshape *r, const struct census_node *n)
 }
 
 /* A standby that a group's files lack may have no nodes in the census. Giving the members their list again finishes its removal. */
-static bool is_half_removed(const struct census *c, const char *region)
+static enum err require_standby(const struct reshape *r, const struct census *c, const char *region)
 {
-    for (size_t i = 0; i < c->count && region[0] != '\0'; i++) {
-        const struct slice info = census_info(&c->nodes[i]);
+    const struct slice dropped = census_dropped_standby(c, region);
+    char name[NODE_TABLE_REGION_SIZE];
 
-        if (info_text_is(info, "region_dormant_standby", region) || info_text_is(info, "region_removed_standby", region))
-            return true;
-        if (info_text_is(info, "region_removal_unconfirmed", "1") && info_text_field(info, "region_removed_standby").size == 0)
-            return true; /* the node has never learned the name */
-    }
-    return false;
+    info_text_copy(name, sizeof name, dropped);
+    if (name[0] != '\0' && strcmp(name, region) != 0 && census_require_region(c, region) != OK)
+        return err_set(ERR_INVALID, "no member is in the region \"%s\". The standby that group-nodes lacks is \"%s\"", region, name);
+    return (dropped.data != NULL && region[0] != '\0') || r->continues ? OK : census_require_region(c, region);
 }
 
 static enum err find_leaving_region(struct reshape *r, const struct census *c, const char *region)
 {
-    if (access(r->marker, F_OK) != 0 && !is_half_removed(c, region))
-        TRY(census_require_region(c, region));
+    TRY(require_standby(r, c, region));
     if (strcmp(region, c->active_region) == 0)
         return err_set(ERR_INVALID, "%s is the active region: first make the other one active with switchover or promote", region);
     for (size_t i = 0; i < c->count; i++)
@@ -209,10 +230,8 @@ static enum err find_leaving_region(struct reshape *r, const struct census *c, c
 }
 
 /* An unknown name is a mistake, or a node that an earlier run has removed. */
-static enum err find_leaving(struct reshape *r, const struct census *c)
+static enum err find_leaving_nodes(struct reshape *r, const struct census *c)
 {
-    if (r->arguments->region != NULL)
-        return find_leaving_region(r, c, r->arguments->region);
     for (size_t i = 0; i < r->leaving_names.count; i++) {
         const char *name = r->leaving_names.items[i];
         size_t node = 0;
@@ -222,10 +241,22 @@ static enum err find_leaving(struct reshape *r, const struct census *c)
             add_leaving(r, &c->nodes[node]);
         } else if (e != ERR_NOT_FOUND || !is_address_or_id(name) || (r->replaces && !has_shard(c, c->candidates[0]))) {
             return e;
-        } else if (!r->replaces && access(r->marker, F_OK) != 0 && !is_alone(r, name)) {
+        } else if (!r->replaces && !r->continues && !is_alone(r, name)) {
             return err_set(ERR_INVALID, "%s: no member has that address or ID; correct it, or leave it out if it has been removed", name);
         }
     }
+    return OK;
+}
+
+static enum err find_leaving(struct reshape *r, const struct census *c)
+{
+    const char *region = r->arguments->region;
+    const bool removes = (r->leaving_names.count > 0 || region != NULL) && !r->replaces;
+
+    r->continues = removes && has_marker(r, c);
+    TRY(region != NULL ? find_leaving_region(r, c, region) : find_leaving_nodes(r, c));
+    if (removes)
+        name_new_marker(r, c);
     return OK;
 }
 
@@ -309,6 +340,7 @@ static enum err change_group(struct reshape *r, const struct census *c)
                                                              .joining_count = r->joining_names.count,
                                                              .leaving = r->leaving,
                                                              .leaving_count = r->leaving_count,
+                                                             .removes_standby = r->arguments->region != NULL,
                                                              .simulate = r->arguments->simulate,
                                                              .announce = announce_text,
                                                              .context = r});
@@ -352,7 +384,6 @@ static enum err run(struct session *s, const struct arguments *a, struct reshape
     r.session = s;
     r.arguments = a;
     r.joining = xcalloc(r.joining_names.count + 1, sizeof *r.joining);
-    name_marker(&r);
     e = change(&r);
     if (e == OK && r.marker[0] != '\0' && !a->simulate)
         (void)unlink(r.marker);

@@ -1,16 +1,17 @@
 """A promotion that has been discarded does not hide production's backups and archive."""
 import json
+import os
 import shutil
 import time
 from typing import Any
 
 from harness.cluster_tool import tool
 from harness.in_sync import ask
-from harness.regions import RegionCluster, RegionGroup, Regions, start_with_files_from_before_standby
+from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, start_with_files_from_before_standby
 from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, wait_restorable, write
 from harness.restoring import now
 from harness.runner import equal, test, true
-from harness.server import temporary_folder, wait_until
+from harness.server import must, temporary_folder, wait_until
 from harness.snapshots import Repository, archiving
 
 
@@ -69,29 +70,88 @@ def _() -> None:
         discard_promotion(r, repository)
 
 
+def promote_and_stop_west(r: Regions, repository: Repository) -> None:
+    """Leaves both regions stopped. The east has not heard of the promotion."""
+    write(r, "old")
+    repository.backup(r.east[0])
+    stop_standby(r)
+    lose_active_region(r)
+    write(r, "west")
+    wait_archived(r)
+    r.kill(r.west)
+    r.exchange_roles()
+
+
+def require_promotion_counts(r: Regions, repository: Repository) -> None:
+    write(r, "east")
+    time.sleep(3)  # a log that goes on without the standby's marks is the sign of a removal by version 0.8
+    wait_archived(r)
+    repository.run("backup", f"--port={r.masters()[0].port}")
+    equal([o["origin"] for o in json.loads(repository.run("list", "--json"))["owners"]], ["original"])
+    equal(keys(repository, "--until=latest"), "old west")
+
+
+def wait_whole(r: Regions, unlike: str = "") -> str:
+    """Waits until the three nodes of the east are its witnesses and in sync. Returns their IDs."""
+    def view(node: RegionNode) -> str:
+        return str(node.info("everything")["sync_witness_ids"]) if node.state().get("sync_is_member") == "1" else ""
+
+    def witnesses() -> str:
+        ids, *others = map(view, r.east)
+        return ids if others == [ids, ids] and ids.count(",") == 2 and ids != unlike else ""
+    return str(wait_until(witnesses, 60, "the east is whole"))
+
+
+def replace_every_disk(r: Regions) -> None:
+    """Afterwards no node of the east has ever heard a standby node."""
+    ids = wait_whole(r)
+    for node in r.east:
+        r.kill([node])
+        shutil.rmtree(node.folder)
+        os.mkdir(node.folder)
+        r.start([node])
+        ids = wait_whole(r, unlike=ids)
+
+
+@test("a group whose nodes have all been emptied in turn does not discard the promotion of a standby that it lists", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(**options) as r:
+        promote_and_stop_west(r, repository)
+        r.start(r.east)
+        replace_every_disk(r)
+        require_promotion_counts(r, repository)
+
+
+@test("empty nodes of a group learn that the removal of its standby is unconfirmed, and other changes do not confirm it", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(**options) as r:
+        promote_and_stop_west(r, repository)
+        start_with_files_from_before_standby(r, r.east)
+        replace_every_disk(r)
+        equal({node.state().get("region_removed_standby") for node in r.east}, {"west"})
+        true("confirm its removal" in (text := r.east[0].tool("check", r.east[0].address).stdout), text)
+        true("would discard that promotion" in (text := tool("add", r.east[0].address, r.east[1].address, status=1)), text)
+        master = r.masters()[0]
+        must(master, "CONFIG", "SET", "group-nodes", " ".join(node.listed_address for node in r.east))
+        require_promotion_counts(r, repository)  # the other nodes still expect the standby
+        tool("remove", master.address, "--region", "west")
+        wait_restorable(master, "1")
+        equal(keys(repository, "--until=latest"), "east old")
+
+
 @test("a group that starts with files from before its standby discards no promotion until the removal is confirmed", seconds=400)
 def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())
     with RegionGroup(**options) as r:
-        write(r, "old")
-        repository.backup(r.east[0])
-        stop_standby(r)
-        lose_active_region(r)
-        write(r, "west")
-        wait_archived(r)
-        r.kill(r.west)
-        r.exchange_roles()
+        promote_and_stop_west(r, repository)
         start_with_files_from_before_standby(r, r.east)
         wait_until(lambda: all("region_removal_unconfirmed" in node.state() for node in r.east), 60, "the east drops the standby")
         r.kill(r.east)
         r.start(r.east)
-        write(r, "east")
-        time.sleep(3)  # a log that goes on without the standby's marks is the sign of a removal by version 0.8
-        wait_archived(r)
-        repository.run("backup", f"--port={r.east[0].port}")
-        equal([o["origin"] for o in json.loads(repository.run("list", "--json"))["owners"]], ["original"])
-        equal(keys(repository, "--until=latest"), "old west")
-        true("no member is in the region" in (text := tool("remove", r.east[0].address, "--region", "wset", status=1)), text)
+        require_promotion_counts(r, repository)
+        true('lacks is "west"' in (text := tool("remove", r.east[0].address, "--region", "wset", status=1)), text)
         equal({node.state().get("region_removed_standby") for node in r.east}, {"west"})
         tool("remove", r.east[0].address, "--region", "west")
         wait_restorable(r.masters()[0], "1")

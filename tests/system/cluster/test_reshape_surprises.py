@@ -52,6 +52,8 @@ def _() -> None:
         equal(len(c.table(master)), 2)
         must(second, "ACL", "SETUSER", "default", "+@all")
         true("leave it out" in tool(*words, status=1, XDG_STATE_HOME=temporary_folder()), "on another machine")
+        with Cluster(3) as other:
+            true("leave it out" in tool("remove", other.nodes[0].address, *words[2:], status=1), "in another cluster")
         tool(*words)
         equal(len(c.table(master)), 1)
 
