@@ -45,7 +45,7 @@ static struct evidence gather(const struct cluster *c)
 static const char *decide(const struct cluster *c, const struct evidence *e)
 {
     const struct expected_standby *before = &c->region->expected;
-    const bool is_removed = c->config.group.was_set_live && e->reported == NULL && 2 * e->answering > group_record(c)->witness_count;
+    const bool is_removed = c->config.group.live_sets > 0 && e->reported == NULL && 2 * e->answering > group_record(c)->witness_count;
 
     if (c->generation == 0 || node_is_standby(c->myself))
         return NULL;
@@ -82,7 +82,7 @@ void expected_standby_describe(const struct cluster *c, struct hello *h)
 {
     const struct expected_standby *expected = &c->region->expected;
 
-    if (!expected->exists || (c->config.group.was_set_live && !expected->is_listed))
+    if (!expected->exists || (c->config.group.live_sets > 0 && !expected->is_listed))
         return;
     h->flags |= HELLO_EXPECTS_STANDBY;
     snprintf(h->standby, sizeof h->standby, "%s", expected->name);

@@ -21,7 +21,7 @@ static bool list_lacks_standby(const struct cluster *c)
 {
     bool has_standby = false;
 
-    if (c->config.group.was_set_live || node_is_standby(c->myself))
+    if (c->config.group.live_sets > 0 || node_is_standby(c->myself))
         return false;
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];

@@ -43,7 +43,7 @@ struct group_server {
 struct group_config {
     char name[GROUP_NAME_SIZE]; /* "": this node is in a cluster, not in a group */
     bool bootstrap;
-    bool was_set_live; /* CONFIG SET has given this process a list, even if it is the one that it started with */
+    unsigned live_sets; /* how often CONFIG SET has given this process a list, even if it was the one that it had */
     unsigned node_count;
     struct group_address nodes[GROUP_LIST_MAX];
     struct group_server server;

@@ -254,9 +254,9 @@ bool config_is_set(const struct config *c, const char *name)
     return atomic_load(&c->values[config_index(name)].set);
 }
 
-bool config_was_set_live(const struct config *c, const char *name)
+unsigned config_live_sets(const struct config *c, const char *name)
 {
-    return atomic_load(&c->values[config_index(name)].set_live);
+    return atomic_load(&c->values[config_index(name)].live_sets);
 }
 
 void config_text(struct config *c, size_t option, struct buf *out)
@@ -354,7 +354,8 @@ static enum err tell(struct config *c, const struct config_change *changes, size
 struct draft {
     struct buf text, before;
     int64_t number, number_before;
-    bool was_set, was_set_live;
+    bool was_set;
+    unsigned live_sets;
 };
 
 /* client-output-buffer-limit keeps the classes that are not named. */
@@ -379,7 +380,7 @@ static enum err prepare(struct config *c, const struct config_change *changes, s
     config_text(c, changes[i].option, &d->before);
     d->number_before = atomic_load(&v->number);
     d->was_set = atomic_load(&v->set);
-    d->was_set_live = atomic_load(&v->set_live);
+    d->live_sets = atomic_load(&v->live_sets);
     return value_parse(o, keeps_old(o) ? buf_slice(&d->before) : (struct slice){0}, changes[i].value, &d->text,
                        &d->number);
 }
@@ -390,7 +391,7 @@ static void store_all(struct config *c, const struct config_change *changes, siz
     for (size_t i = 0; i < count; i++) {
         value_store(c, changes[i].option, buf_slice(&drafts[i].text), drafts[i].number);
         atomic_store(&c->values[changes[i].option].set, true);
-        atomic_store(&c->values[changes[i].option].set_live, true);
+        atomic_fetch_add(&c->values[changes[i].option].live_sets, 1);
         c->values[changes[i].option].differs = !slice_equal(buf_slice(&drafts[i].text), buf_slice(&drafts[i].before));
     }
     pthread_mutex_unlock(&c->lock);
@@ -402,7 +403,7 @@ static void restore_all(struct config *c, const struct config_change *changes, s
     for (size_t i = count; i-- > 0;) {
         value_store(c, changes[i].option, buf_slice(&drafts[i].before), drafts[i].number_before);
         atomic_store(&c->values[changes[i].option].set, drafts[i].was_set);
-        atomic_store(&c->values[changes[i].option].set_live, drafts[i].was_set_live);
+        atomic_store(&c->values[changes[i].option].live_sets, drafts[i].live_sets);
     }
     pthread_mutex_unlock(&c->lock);
 }

@@ -101,7 +101,7 @@ enum err config_read_toml(struct config *c, const char *name, struct slice text)
 
 bool config_bool(const struct config *c, const char *name);
 bool config_is_set(const struct config *c, const char *name); /* by a file, the command line or CONFIG SET; else the default holds */
-bool config_was_set_live(const struct config *c, const char *name); /* by CONFIG SET, even to the value that it had */
+unsigned config_live_sets(const struct config *c, const char *name); /* how often CONFIG SET has set it, even to the value that it had */
 int64_t config_int(const struct config *c, const char *name); /* also memory (bytes) and enum (index) */
 int64_t config_int_at(const struct config *c, size_t option); /* for who asks often: option_find searches */
 

@@ -14,7 +14,7 @@ struct value {
     struct buf included; /* Set once: of an OPTION_MANY option, the lines of `text` that came from included files */
     atomic_int_fast64_t number;
     atomic_bool set; /* by a file, the command line or CONFIG SET */
-    atomic_bool set_live; /* by CONFIG SET */
+    atomic_uint live_sets; /* by CONFIG SET */
     bool is_argument; /* Set once: the command line has a value for it */
     bool is_module_argument; /* Set once: a loadmodule line has a value for it, which only a line of its own overrides */
     bool has_other_default; /* Under change: the default in the table does not apply (group_directives.c) */

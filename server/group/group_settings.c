@@ -44,7 +44,7 @@ void group_settings_read(struct config *c, struct group_config *out)
     check(group_directives_parse(c, out) == OK);
     snprintf(out->name, sizeof out->name, "%s", config_string(c, "group-name", &text));
     out->bootstrap = config_bool(c, "group-bootstrap");
-    out->was_set_live = config_was_set_live(c, "group-nodes");
+    out->live_sets = config_live_sets(c, "group-nodes");
     out->server = (struct group_server){
         .databases = (uint32_t)config_int(c, "databases"),
         .proxy_port = (uint16_t)config_int(c, "proxy-port"),

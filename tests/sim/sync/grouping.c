@@ -162,7 +162,7 @@ void grouping_give_list(struct scene *scene, unsigned node)
     if (!server_is_up(s))
         return;
     config.group = config_of(scene, node);
-    config.group.was_set_live = true;
+    config.group.live_sets = 1;
     s->p.config.group = config.group;
     if (world_is_running(scene->world, node))
         world_event(scene->world, node, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &config});

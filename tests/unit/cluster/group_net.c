@@ -164,7 +164,7 @@ void net_kill(struct net *net, const char *hosts)
         transmit(net, (struct net_end){.host = (unsigned)(*hosts - 'a')}, slice_str(""));
         cluster_free(h->core);
         *h = (struct net_host){.options = h->options, .nodes_conf = h->nodes_conf};
-        h->options.config.group.was_set_live = false;
+        h->options.config.group.live_sets = 0;
     }
     deliver_all(net);
 }
@@ -187,7 +187,7 @@ void net_set_list(struct net *net, const char *hosts, const char *nodes, const c
         struct net_host *h = &net->hosts[*hosts - 'a'];
 
         check(group_config_parse(nodes, witnesses, &h->options.config.group) == OK);
-        h->options.config.group.was_set_live = h->core != NULL;
+        h->options.config.group.live_sets += h->core != NULL;
         if (h->core != NULL)
             net_ask(net, (unsigned)(*hosts - 'a'), (struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &h->options.config});
     }
