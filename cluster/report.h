@@ -111,7 +111,7 @@ unsigned report_reachable_standby_nodes(const struct cluster *c);
 
 /*
  * Every standby node has answered in this generation within so many milliseconds. 0 if there is none, and -1 if one is out of reach, or if
- * a group expects standby nodes that this node does not know.
+ * there may be standby nodes that this node does not know.
  */
 msec_t report_standby_silence_ms(const struct cluster *c);
 

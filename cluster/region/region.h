@@ -43,15 +43,16 @@ struct region_status {
     unsigned standby_copies;          /* those of them that replicate this node's shard, whether they are up or not */
     /* The name of a group's standby that is unlisted and silent, or "". Its nodes are counted above, because it may be promoted. */
     char dormant[CLUSTER_REGION_SIZE];
-    bool expects_standby;              /* a group's standby has not been removed on request, even if this node knows none of its nodes */
-    bool removal_is_unconfirmed;       /* it is neither known nor listed, for example because of an outdated configuration file */
-    char removed[CLUSTER_REGION_SIZE]; /* the name of that standby, if it is known */
+    bool has_removed_standby;           /* the region is known to have removed a standby node at some time */
+    bool expects_standby;               /* a group's standby has not been removed on request, even if this node knows none of its nodes */
+    char expected[CLUSTER_REGION_SIZE]; /* the name of that standby, if it is known */
+    bool removal_is_unconfirmed;        /* it is neither known nor listed, for example because of an outdated configuration file */
 };
 
 /* False only if no promotion of another region can be valid. */
 static inline bool region_may_have_standby(struct region_status status)
 {
-    return status.standby_nodes > 0 || status.expects_standby;
+    return status.standby_nodes > 0 || status.expects_standby || (status.generation > 0 && !status.has_removed_standby);
 }
 
 struct region_status region_status(const struct cluster *c);

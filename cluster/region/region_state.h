@@ -37,6 +37,7 @@ struct expected_standby {
     bool exists;
     char name[CLUSTER_REGION_SIZE]; /* "" if it is not known */
     bool is_listed;
+    unsigned spent_sets;   /* group_config.live_sets when no request to remove the standby was last pending */
     bool has_unknown_node; /* the list has a standby node that is not in the table */
 };
 
@@ -54,8 +55,9 @@ struct region_state {
     bool pinned;                       /* a promotion or switchover relies on this node keeping its region and its shard */
 
     struct removals removals;
-    msec_t warned_at;    /* of the last activation that was refused */
-    struct buf deferred; /* the message of an activation that this node cannot judge yet */
+    bool may_have_removed_standby; /* nodes.conf says so, or is from a version that did not note it */
+    msec_t warned_at;              /* of the last activation that was refused */
+    struct buf deferred;           /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
     bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
     bool standby_is_dormant;  /* and that standby has fallen silent */

@@ -52,6 +52,8 @@ void region_print(const struct cluster *c, struct buf *out)
         buf_append_str(out, " displaced 1");
     if (c->region->standby_fate != STANDBY_UNDECIDED)
         buf_append_format(out, " unlistedStandby %d", c->region->standby_fate);
+    if (!removal_has_any_standby(c))
+        buf_append_str(out, " noStandbyRemoved 1");
     if (c->region->expected.exists)
         buf_append_format(out, " " EXPECTED_STANDBY "%s 1", c->region->expected.name);
     promotion_print(c, out);
@@ -73,6 +75,10 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
     if (slice_equal(name, SLICE_LITERAL("activation"))) {
         *good = c->generation == 0 && activation_parse(text, &c->region->activation);
         c->generation = c->region->activation.generation;
+        c->region->may_have_removed_standby = true;
+    } else if (slice_equal(name, SLICE_LITERAL("noStandbyRemoved"))) {
+        c->region->may_have_removed_standby = false;
+        *good = c->generation > 0;
     } else if (slice_equal(name, SLICE_LITERAL("displaced"))) {
         *good = c->region->displaced = c->generation > 1 && slice_equal(text, SLICE_LITERAL("1"));
     } else if (slice_equal(name, SLICE_LITERAL("unlistedStandby"))) {
@@ -183,6 +189,7 @@ struct region_status region_status(const struct cluster *c)
         .standby = node_is_standby(c->myself),
         .standby_nodes = c->standby_count,
         .standby_copies = standby_copies(c),
+        .has_removed_standby = removal_has_any_standby(c),
         .expects_standby = c->region->expected.exists,
         .removal_is_unconfirmed = c->region->expected.exists && !c->region->expected.is_listed && c->standby_count == 0,
     };
@@ -191,8 +198,7 @@ struct region_status region_status(const struct cluster *c)
     memcpy(status.active, region_active(c), sizeof status.active);
     if (c->region->standby_is_dormant)
         snprintf(status.dormant, sizeof status.dormant, "%s", standby_name(c));
-    if (status.removal_is_unconfirmed)
-        memcpy(status.removed, c->region->expected.name, sizeof status.removed);
+    memcpy(status.expected, c->region->expected.name, sizeof status.expected);
     return status;
 }
 
@@ -207,7 +213,8 @@ void region_report(struct cluster *c)
 
     if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies &&
         strcmp(status.dormant, last->dormant) == 0 && status.expects_standby == last->expects_standby &&
-        status.removal_is_unconfirmed == last->removal_is_unconfirmed && strcmp(status.removed, last->removed) == 0)
+        status.removal_is_unconfirmed == last->removal_is_unconfirmed && strcmp(status.expected, last->expected) == 0 &&
+        status.has_removed_standby == last->has_removed_standby)
         return;
     if (!is_same_role(&status, last) && status.generation > 0)
         action_log(c, LOG_NOTICE, "Region %s is active in generation %" PRIu64 ". This node is %s", status.active, status.generation,

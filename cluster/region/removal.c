@@ -15,6 +15,7 @@
 
 #define PREFIX "removed-"
 #define WHOLE_STANDBY "ffffffffffffffffffffffffffffffffffffffff" /* in place of an ID */
+#define ANY_STANDBY "eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee"   /* likewise */
 
 /* ---- The list, which is sorted by ID ---- */
 
@@ -95,6 +96,8 @@ void removal_add(struct cluster *c, const struct node *n)
 {
     if (node_is_standby(c->myself) && !node_is_standby(n)) /* that is for the active region to say */
         return;
+    if (node_is_standby(n) && !node_is_standby(c->myself))
+        removal_note_any_standby(c);
     if ((c->generation > 0 || cluster_is_group(c)) && !node_is(n, NODE_HANDSHAKE) && !region_has_bug(c, REGION_BUG_REMOVAL_FORGOTTEN))
         set_removed(c, n->id, true);
 }
@@ -115,6 +118,16 @@ void removal_add_standby(struct cluster *c)
 bool removal_has_standby(const struct cluster *c)
 {
     return removal_has(c, WHOLE_STANDBY);
+}
+
+void removal_note_any_standby(struct cluster *c)
+{
+    set_removed(c, ANY_STANDBY, true);
+}
+
+bool removal_has_any_standby(const struct cluster *c)
+{
+    return c->region->may_have_removed_standby || removal_has(c, ANY_STANDBY);
 }
 
 bool removal_is_member(const struct cluster *c, const char *id)

@@ -20,6 +20,13 @@ void removal_add(struct cluster *c, const struct node *n);
 void removal_add_standby(struct cluster *c);
 bool removal_has_standby(const struct cluster *c);
 
+/*
+ * Whether this region has ever removed a standby node, as far as this node knows. If not, a table without standby nodes proves nothing,
+ * because this node may have missed their addition. removal_add notes that by itself.
+ */
+void removal_note_any_standby(struct cluster *c);
+bool removal_has_any_standby(const struct cluster *c);
+
 bool removal_has(const struct cluster *c, const char *id);
 
 /* Whether the node is in the table and has not been removed. */

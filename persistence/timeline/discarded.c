@@ -48,6 +48,8 @@ static bool backup_refutes(const struct catalog *c, const struct catalog_backup 
  */
 static bool has_forgotten(const struct catalog *c, const struct catalog_run *witness, const struct catalog_history *h)
 {
+    if (witness->notes.generation.confirmed_ms == ARCHIVE_CONFIRMED_NEVER)
+        return false;
     if (h->last_run == NULL || c->histories[h->parent].owner == CATALOG_NONE || !peers_knew(h->last_run, witness->notes.node))
         return false;
     for (size_t i = 0; i < c->run_count; i++) {

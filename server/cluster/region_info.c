@@ -99,7 +99,9 @@ void region_info_write(void *node, struct buf *out)
     if (rehearsal_is_on(node) || status.name[0] != '\0') /* tools must see it while the data is loading, too */
         buf_append_format(out, "region_rehearsal:%d\r\n", rehearsal_is_on(node));
     if (status.removal_is_unconfirmed)
-        buf_append_format(out, "region_removal_unconfirmed:1\r\nregion_removed_standby:%s\r\n", status.removed);
+        buf_append_str(out, "region_removal_unconfirmed:1\r\n");
+    if (status.expects_standby)
+        buf_append_format(out, "region_expected_standby:%s\r\n", status.expected);
     if (s == NULL || status.name[0] == '\0')
         return;
     buf_append_format(out, "region_name:%s\r\nregion_role:%s\r\n", status.name, status.generation != 0 ? role : "undecided");

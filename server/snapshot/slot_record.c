@@ -293,7 +293,7 @@ void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence
     pthread_mutex_unlock(&r->lock);
 }
 
-void slot_record_removal_unconfirmed(struct slot_record *r)
+void slot_record_standby_unknown(struct slot_record *r)
 {
     pthread_mutex_lock(&r->lock);
     if (r->confirmed_ms == 0) {

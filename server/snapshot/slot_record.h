@@ -27,8 +27,8 @@ struct archive_generation slot_record_generation(struct slot_record *r);
 
 /* Reports the standby region at each tick, after slot_record_contact. silence_ms: report_standby_silence_ms. */
 void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence_ms);
-/* This node of a group knows no standby node, although the standby has not been removed on request. */
-void slot_record_removal_unconfirmed(struct slot_record *r);
+/* This node knows no standby node, but cannot rule out that there is one. */
+void slot_record_standby_unknown(struct slot_record *r);
 
 /* How often the whole standby has come into reach. It may have been promoted and rolled back in between. */
 uint64_t slot_record_standby_returns(struct slot_record *r);
