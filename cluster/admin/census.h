@@ -84,10 +84,10 @@ enum err census_require_region(const struct census *c, const char *region) WARN_
 bool census_node_is_in(const struct census_node *n, const char *region);
 
 /*
- * The standby that a group's lists lack although nobody has removed it on request. Its data is NULL if there is none, and it is empty if
- * no node knows the name. A node may have missed a change, so this is the name that most nodes report, or `preferred` in a tie.
+ * The standby that a group's active nodes expect, even if their lists lack it. Its data is NULL if there is none, and it is empty if no
+ * node knows the name. A node may have missed a change, so this is the name that most nodes report, or `preferred` in a tie.
  */
-struct slice census_dropped_standby(const struct census *c, const char *preferred);
+struct slice census_expected_standby(const struct census *c, const char *preferred);
 
 /* Whether an item of CLUSTER GETSLOTMIGRATIONS has not ended yet. */
 bool census_migration_is_running(const struct answer *migration);

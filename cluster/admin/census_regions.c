@@ -92,11 +92,9 @@ enum err census_require_region(const struct census *c, const char *region)
     return region == NULL ? OK : err_set(ERR_INVALID, "no member is in the region \"%s\"", region);
 }
 
-static struct slice dropped_standby_of(const struct census_node *n)
+static struct slice expected_standby_of(const struct census_node *n)
 {
-    const struct slice dormant = info_text_field(census_info(n), "region_dormant_standby");
-
-    return dormant.data != NULL ? dormant : info_text_field(census_info(n), "region_removed_standby");
+    return n->is_member && !n->row.is_standby ? info_text_field(census_info(n), "region_expected_standby") : (struct slice){0};
 }
 
 static size_t count_reports(const struct census *c, struct slice name)
@@ -104,16 +102,16 @@ static size_t count_reports(const struct census *c, struct slice name)
     size_t count = 0;
 
     for (size_t i = 0; i < c->count && name.size > 0; i++)
-        count += c->nodes[i].is_member && slice_equal(dropped_standby_of(&c->nodes[i]), name);
+        count += slice_equal(expected_standby_of(&c->nodes[i]), name);
     return count;
 }
 
-struct slice census_dropped_standby(const struct census *c, const char *preferred)
+struct slice census_expected_standby(const struct census *c, const char *preferred)
 {
     struct slice best = count_reports(c, slice_str(preferred)) > 0 ? slice_str(preferred) : (struct slice){0};
 
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
-        if (n->is_member && (best.data == NULL || count_reports(c, dropped_standby_of(n)) > count_reports(c, best)))
-            best = dropped_standby_of(n);
+        if (best.data == NULL || count_reports(c, expected_standby_of(n)) > count_reports(c, best))
+            best = expected_standby_of(n);
     return best;
 }

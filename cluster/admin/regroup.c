@@ -122,6 +122,14 @@ static bool is_added(const struct change *c, size_t index)
     return false;
 }
 
+static bool is_named_to_leave(const struct change *c, const struct census_node *n)
+{
+    for (size_t i = 0; i < c->wanted->leaving_count; i++)
+        if (census_node_is_at(n, &c->wanted->leaving[i]))
+            return true;
+    return false;
+}
+
 static bool is_running_member(const struct change *c, const struct census_node *n)
 {
     return n->is_member && n->answered && n->row.id[0] != '\0' &&
@@ -137,8 +145,7 @@ static enum err add_entry(struct change *c, size_t index, const struct answer *u
 
     if (n->is_member)
         entry.listed.port = n->row.listed_port;
-    for (size_t i = 0; i < c->wanted->leaving_count; i++)
-        entry.leaves |= !entry.joins && census_node_is_at(n, &c->wanted->leaving[i]);
+    entry.leaves = !entry.joins && is_named_to_leave(c, n);
     entry.is_listed = entry.joins || lists(setting_of(settings, "group-nodes"), n);
     if (!entry.is_listed && !entry.leaves && is_running_member(c, n)) {
         entry.is_listed = true;
@@ -282,17 +289,17 @@ static enum err require_safe(const struct change *c)
     return OK;
 }
 
-/* Any new list confirms the removal of a standby that only a file has dropped, and thereby discards the backups of its promotion. */
+/* A new list without the standby removes it and discards the backups of its promotion, even if only an old file has left it out. */
 static enum err check_dropped_standby(const struct change *c)
 {
-    const struct slice dropped = census_dropped_standby(c->census, ""), info = census_info(c->master);
+    const struct slice dropped = census_expected_standby(c->census, ""), info = census_info(c->master);
     char name[NODE_TABLE_REGION_SIZE];
 
     if (dropped.data == NULL || c->wanted->removes_standby)
         return OK;
     info_text_copy(name, sizeof name, dropped);
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
-        if (!e->leaves && e->node->row.is_standby && strcmp(e->node->row.region, name) == 0)
+        if (e->node->row.is_standby && (e->leaves ? is_named_to_leave(c, e->node) : strcmp(e->node->row.region, name) == 0))
             return OK;
     if (info_text_is(info, "archive_enabled", "1") && !info_text_is(info, "archive_restorable", "1"))
         return err_set(ERR_INVALID,
@@ -368,7 +375,7 @@ static bool is_applied(const struct change *c, const struct census *now, struct 
 {
     const struct slice voters = info_text_field(info, "sync_witness_ids");
 
-    if (c->wanted->removes_standby && info_text_is(info, "region_removal_unconfirmed", "1"))
+    if (c->wanted->removes_standby && !lists_standby(c) && info_text_field(info, "region_expected_standby").data != NULL)
         return false;
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
         const struct census_node *n = NULL;

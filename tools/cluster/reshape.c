@@ -209,13 +209,13 @@ static void add_leaving(struct reshape *r, const struct census_node *n)
 /* A standby that a group's files lack may have no nodes in the census. Giving the members their list again finishes its removal. */
 static enum err require_standby(const struct reshape *r, const struct census *c, const char *region)
 {
-    const struct slice dropped = census_dropped_standby(c, region);
+    const struct slice expected = census_expected_standby(c, region);
     char name[NODE_TABLE_REGION_SIZE];
 
-    info_text_copy(name, sizeof name, dropped);
+    info_text_copy(name, sizeof name, expected);
     if (name[0] != '\0' && strcmp(name, region) != 0 && census_require_region(c, region) != OK)
-        return err_set(ERR_INVALID, "no member is in the region \"%s\". The standby that group-nodes lacks is \"%s\"", region, name);
-    return (dropped.data != NULL && region[0] != '\0') || r->continues ? OK : census_require_region(c, region);
+        return err_set(ERR_INVALID, "no member is in the region \"%s\". The standby is \"%s\"", region, name);
+    return (expected.data != NULL && region[0] != '\0') || r->continues ? OK : census_require_region(c, region);
 }
 
 static enum err find_leaving_region(struct reshape *r, const struct census *c, const char *region)

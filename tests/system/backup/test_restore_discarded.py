@@ -73,7 +73,7 @@ def _() -> None:
 def promote_and_stop_west(r: Regions, repository: Repository) -> None:
     """Leaves both regions stopped. The east has not heard of the promotion."""
     write(r, "old")
-    repository.backup(r.east[0])
+    repository.backup(r.masters()[0])
     stop_standby(r)
     lose_active_region(r)
     write(r, "west")
@@ -102,13 +102,17 @@ def wait_whole(r: Regions, unlike: str = "") -> str:
     return str(wait_until(witnesses, 60, "the east is whole"))
 
 
+def empty(node: RegionNode) -> None:
+    shutil.rmtree(node.folder)
+    os.mkdir(node.folder)
+
+
 def replace_every_disk(r: Regions) -> None:
     """Afterwards no node of the east has ever heard a standby node."""
     ids = wait_whole(r)
     for node in r.east:
         r.kill([node])
-        shutil.rmtree(node.folder)
-        os.mkdir(node.folder)
+        empty(node)
         r.start([node])
         ids = wait_whole(r, unlike=ids)
 
@@ -129,8 +133,9 @@ def _() -> None:
     with RegionGroup(**options) as r:
         promote_and_stop_west(r, repository)
         start_with_files_from_before_standby(r, r.east)
+        true("would discard that promotion" in (text := tool("add", r.east[0].address, r.east[1].address, status=1)), text)
         replace_every_disk(r)
-        equal({node.state().get("region_removed_standby") for node in r.east}, {"west"})
+        equal({node.state().get("region_expected_standby") for node in r.east}, {"west"})
         true("confirm its removal" in (text := r.east[0].tool("check", r.east[0].address).stdout), text)
         true("would discard that promotion" in (text := tool("add", r.east[0].address, r.east[1].address, status=1)), text)
         master = r.masters()[0]
@@ -139,6 +144,83 @@ def _() -> None:
         tool("remove", master.address, "--region", "west")
         wait_restorable(master, "1")
         equal(keys(repository, "--until=latest"), "east old")
+
+
+class GroupBeforeStandby(RegionGroup):
+    def create(self) -> None:
+        self.set_nodes(self.east)
+        self.start(self.east)
+
+
+class ClusterBeforeStandby(RegionCluster):
+    def create(self) -> None:
+        master, replica = self.east
+        self.start(self.east)
+        must(master, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        must(replica, "CLUSTER", "MEET", master.host, master.port)
+        self.replicate(replica, master)
+
+
+@test("a group's survivor that has missed the addition of the standby does not discard its promotion after a reset", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with GroupBeforeStandby(**options) as r:
+        survivor = next(node for node in r.east if node not in r.masters())
+        equal(survivor.stop(), 0)
+        r.set_nodes(r.nodes)
+        r.start(r.west)
+        r.settle()
+        promote_and_stop_west(r, repository)
+        r.set_nodes(r.east)
+        for node in r.east:
+            if node is not survivor:
+                empty(node)
+        r.start(r.east)
+        wait_until(lambda: not str(ask(survivor, "SYNCSET", "RESET")).startswith("-"), 60, "the reset is accepted")
+        require_promotion_counts(r, repository)
+
+
+@test("a cluster's replica that has missed the addition of the standby does not discard its promotion after a takeover", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with ClusterBeforeStandby(shards=1, replicas=1, **options) as r:
+        master, replica, standby = r.nodes
+        equal(replica.stop(), 0)
+        must(standby.start(), "CLUSTER", "MEET", master.host, master.port)
+        r.replicate(standby, master)
+        r.settle()
+        promote_and_stop_west(r, repository)
+        must(replica.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
+        require_promotion_counts(r, repository)
+
+
+@test("a list that was set before a standby existed does not remove that standby when the only node that lists it stops", seconds=240)
+def _() -> None:
+    with GroupBeforeStandby() as r:
+        r.set_nodes(r.east)
+        master, = r.masters()
+        others = [node for node in r.east if node is not master]
+        must(master, "CONFIG", "SET", "group-nodes", " ".join(f"{node.region}/{node.listed_address}" for node in r.nodes))
+        wait_until(lambda: all(node.state().get("region_expected_standby") == "west" for node in others), 60, "the replicas hear of it")
+        r.kill([master])
+        write(r, "key")
+        equal([node.state().get("region_expected_standby") for node in others], ["west", "west"])
+
+
+@test("a group whose region is renamed node by node does not expect a standby afterwards", seconds=240)
+def _() -> None:
+    with GroupBeforeStandby() as r:
+        unprefixed = " ".join(node.listed_address for node in r.east)
+        for node in r.east:
+            must(node, "CONFIG", "SET", "group-nodes", unprefixed)
+        master, = r.masters()
+        must(master, "CONFIG", "SET", "region", "north")
+        wait_until(lambda: all(node.state()["region_standby_nodes"] == "2" for node in r.east), 60, "the replicas look like a standby")
+        for node in r.east:
+            must(node, "CONFIG", "SET", "region", "north")
+        wait_until(lambda: all((state["region_active"], state["region_standby_nodes"]) == ("north", "0")
+                               for state in map(RegionNode.state, r.east)), 60, "the region is renamed")
+        equal([node.state().get("region_expected_standby") for node in r.east], [None] * 3)
 
 
 @test("a group that starts with files from before its standby discards no promotion until the removal is confirmed", seconds=400)
@@ -151,8 +233,8 @@ def _() -> None:
         r.kill(r.east)
         r.start(r.east)
         require_promotion_counts(r, repository)
-        true('lacks is "west"' in (text := tool("remove", r.east[0].address, "--region", "wset", status=1)), text)
-        equal({node.state().get("region_removed_standby") for node in r.east}, {"west"})
+        true('The standby is "west"' in (text := tool("remove", r.east[0].address, "--region", "wset", status=1)), text)
+        equal({node.state().get("region_expected_standby") for node in r.east}, {"west"})
         tool("remove", r.east[0].address, "--region", "west")
         wait_restorable(r.masters()[0], "1")
         equal(keys(repository, "--until=latest"), "east old")
