@@ -437,14 +437,16 @@ static enum err apply_list(const struct change *c)
     announce(c, "Set group-nodes to", nodes);
     if (c->wanted->simulate)
         return OK;
+    /* New nodes get their settings before any node gets the list, because a node that they are copied from may then close its clients. */
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
         if (e->joins && !is_connected(e->node))
             TRY(provision_bus(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &e->node->endpoint}));
         if (e->joins && !e->node->row.is_in_sync)
             TRY(operation_provision(&(struct operation){.admin = c->admin, .census = c->census}, c->master, e->node));
+    }
+    for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
         if (e->is_listed && e->node != c->master)
             TRY(send_list(c, e->node));
-    }
     TRY(send_list(c, c->master));
     return await_list(c);
 }
