@@ -298,10 +298,9 @@ unsigned report_reachable_standby_nodes(const struct cluster *c)
 
 msec_t report_standby_silence_ms(const struct cluster *c)
 {
-    const struct expected_standby *expected = &c->region->expected;
     msec_t longest_ms = 0;
 
-    if (expected->has_unknown_node || (c->standby_count == 0 && region_may_have_standby(region_status(c))))
+    if (c->region->expected.has_unknown_node || region_standby_is_unknown(region_status(c)))
         return -1;
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];

@@ -55,6 +55,12 @@ static inline bool region_may_have_standby(struct region_status status)
     return status.standby_nodes > 0 || status.expects_standby || (status.generation > 0 && !status.has_removed_standby);
 }
 
+/* There may be a standby, but this node knows none of its nodes. */
+static inline bool region_standby_is_unknown(struct region_status status)
+{
+    return status.standby_nodes == 0 && region_may_have_standby(status);
+}
+
 struct region_status region_status(const struct cluster *c);
 
 /* Generation 1 resets nothing, so nodes of generations 0 and 1 work together. All other generations exclude each other. */

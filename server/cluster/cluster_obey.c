@@ -111,7 +111,7 @@ void cluster_obey_contact(struct cluster_service *s)
         return;
     record = snapshots_slot_record(node_snapshots(s->node));
     slot_record_contact(record, cluster_is_unheard(s->core), config_int(node_config(s->node), "cluster-node-timeout"));
-    if (region.standby_nodes == 0 && region_may_have_standby(region))
+    if (region_standby_is_unknown(region))
         slot_record_standby_unknown(record);
     slot_record_standby(record, region_may_have_standby(region), report_standby_silence_ms(s->core));
 }
