@@ -1,6 +1,5 @@
 """A promotion that has been discarded does not hide production's backups and archive."""
 import json
-import os
 import shutil
 import time
 from typing import Any
@@ -102,17 +101,11 @@ def wait_whole(r: Regions, unlike: str = "") -> str:
     return str(wait_until(witnesses, 60, "the east is whole"))
 
 
-def empty(node: RegionNode) -> None:
-    shutil.rmtree(node.folder)
-    os.mkdir(node.folder)
-
-
 def replace_every_disk(r: Regions) -> None:
     """Afterwards no node of the east has ever heard a standby node."""
     ids = wait_whole(r)
     for node in r.east:
-        r.kill([node])
-        empty(node)
+        node.wipe()
         r.start([node])
         ids = wait_whole(r, unlike=ids)
 
@@ -174,7 +167,7 @@ def _() -> None:
         r.set_nodes(r.east)
         for node in r.east:
             if node is not survivor:
-                empty(node)
+                node.wipe()
         r.start(r.east)
         wait_until(lambda: not str(ask(survivor, "SYNCSET", "RESET")).startswith("-"), 60, "the reset is accepted")
         require_promotion_counts(r, repository)
