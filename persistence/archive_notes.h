@@ -50,7 +50,7 @@ struct archive_generation {
     msec_t confirmed_ms;
 };
 
-/* A time that voids no promotion. It tells a master that cannot rule out a standby from one of version 0.8, which recorded no removal. */
+/* A master that cannot rule out a standby records this time, which voids no promotion. Version 0.8 recorded 0, even after a removal. */
 enum { ARCHIVE_CONFIRMED_NEVER = 1 };
 
 /* Zeroed is empty. */

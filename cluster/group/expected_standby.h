@@ -6,7 +6,7 @@
 
 #include "cluster/group/group_state.h"
 
-/* Updates c->region->expected. Call this before former nodes are forgotten, because the name of their region is lost with them. */
+/* Updates c->region->expected. Call this before unlisted nodes are forgotten, because they may be the only sign of the standby. */
 void expected_standby_review(struct cluster *c);
 
 /* Adds to this node's hello what the other nodes of its region should expect. */
