@@ -1,15 +1,17 @@
 # Cairn: one binary, built from rooms. A room is a folder with an explicit list of sources and of the rooms it may use.
-cmake_minimum_required(VERSION 3.25)
+if(CMAKE_VERSION VERSION_LESS 4.4)
+    message(FATAL_ERROR "Cairn needs CMake 4.4 or later, but this is ${CMAKE_VERSION}. See \"Compiler and CMake\" in docs/install.md.")
+endif()
+cmake_minimum_required(VERSION 4.4)
 file(STRINGS base/version.h version_line REGEX "define CAIRN_VERSION ")
 string(REGEX MATCH "[0-9.]+" version "${version_line}")
 project(cairn VERSION ${version} LANGUAGES C CXX)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS base/version.h)
 
-set(CMAKE_C_STANDARD 11)
-set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
+include(cmake/compilers.cmake)
 include(cmake/options.cmake)
 include(cmake/libraries.cmake)
 include(cmake/embed.cmake)

@@ -7,7 +7,10 @@
 # Clusters: tools/deploy/compose, and docs/kubernetes.md.
 FROM debian:bookworm-slim AS build
 COPY tools/build-packages /
-RUN apt-get update && xargs apt-get install -y --no-install-recommends dpkg-dev file </build-packages
+RUN apt-get update && xargs apt-get install -y --no-install-recommends ca-certificates dpkg-dev file </build-packages
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY tools/install-toolchain /src/tools/
+RUN /src/tools/install-toolchain /usr/local
 COPY tools/build-rocksdb /src/tools/
 COPY engine/store/training.c /src/engine/store/
 RUN /src/tools/build-rocksdb

@@ -33,14 +33,9 @@ elseif(ROCKSDB_VERSION MATCHES "^8\\.([12]\\.[0-9]+|3\\.[0-2]|4\\.[0-3]|5\\.[01]
 elseif(NOT ROCKSDB_VERSION MATCHES "^(7\\.8|9\\.10)\\.")
     message(WARNING "RocksDB ${ROCKSDB_VERSION} in ${ROCKSDB_INCLUDE}: Cairn is tested only with 7.8 and 9.10")
 endif()
-# Its headers ask for C++20 from version 10 on.
-set(ROCKSDB_CXX_STANDARD cxx_std_17)
-if(ROCKSDB_VERSION VERSION_GREATER_EQUAL 10)
-    set(ROCKSDB_CXX_STANDARD cxx_std_20)
-endif()
 add_library(rocksdb INTERFACE)
 target_include_directories(rocksdb SYSTEM INTERFACE ${ROCKSDB_INCLUDE})
-target_link_libraries(rocksdb INTERFACE ${ROCKSDB_LIBRARY} snappy lz4 zstd bz2 z stdc++ m dl Threads::Threads)
+target_link_libraries(rocksdb INTERFACE ${ROCKSDB_LIBRARY} snappy lz4 zstd bz2 z m dl Threads::Threads)
 
 # Lua 5.1 is linked statically, so that the linker can replace some of its functions with those of server/script/vm.
 pkg_check_modules(LUA REQUIRED lua5.1)

@@ -41,6 +41,13 @@ jobs:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
 
+      - name: Install GCC 16 and CMake 4.4
+        run: tools/install-toolchain /usr/local
+
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+
       - name: Run tests/run and then tests/run extended
         env:
           # Tests of the last tier run too if their files differ from this commit.

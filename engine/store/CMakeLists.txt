@@ -35,10 +35,6 @@ room(engine_store
         store.c
     USES base engine_key LIBRARIES rocksdb)
 target_link_options(cairn_engine_store INTERFACE LINKER:--wrap=malloc_usable_size) # see rocksdb/heap_rocksdb.cc
-target_compile_features(cairn_engine_store PRIVATE ${ROCKSDB_CXX_STANDARD})
-# CMake leaves the standard off the command line where it is the compiler's default, and clang-tidy has another default.
-string(REPLACE cxx_std_ -std=gnu++ standard_option ${ROCKSDB_CXX_STANDARD})
-target_compile_options(cairn_engine_store PRIVATE $<$<COMPILE_LANGUAGE:CXX>:${standard_option}>)
 # RocksDB's own objects are not instrumented, and the fuzzers are linked as C, without the C++ part of that runtime.
 set_source_files_properties(rocksdb/files_rocksdb.cc rocksdb/damage_rocksdb.cc rocksdb/compaction_rocksdb.cc rocksdb/file_system_rocksdb.cc rocksdb/heap_rocksdb.cc
     rocksdb/manifest_rocksdb.cc rocksdb/info_log_rocksdb.cc rocksdb/defaults_rocksdb.cc rocksdb/block_ends.cc

@@ -5,8 +5,7 @@
  * not its read-ahead, batches, memtables, keys or the buffers of a new file. So every long allocation is offered to the spool here.
  *
  * RocksDB also calls malloc_usable_size for what it got from new. It is linked statically, and the linker redirects those calls.
- * The operators for over-aligned types are not replaced: they pair only with each other. The others are weak, because clang's
- * ThreadSanitizer links its own.
+ * The operators for over-aligned types are not replaced: they pair only with each other.
  */
 #include "engine/store/rocksdb/heap_rocksdb.h"
 
@@ -14,6 +13,13 @@
 
 #include <cstdlib>
 #include <new>
+
+/* Clang's ThreadSanitizer links its own operators. With GCC, a weak one could lose to that of the static C++ library. */
+#ifdef __clang__
+#define REPLACEMENT [[gnu::weak]]
+#else
+#define REPLACEMENT
+#endif
 
 namespace
 {
@@ -61,52 +67,52 @@ extern "C" size_t usable_size(void *pointer)
     return bytes != 0 ? bytes : usable_size_in_allocator(pointer);
 }
 
-[[gnu::weak]] void *operator new(size_t bytes)
+REPLACEMENT void *operator new(size_t bytes)
 {
     return allocate_or_throw(bytes);
 }
 
-[[gnu::weak]] void *operator new[](size_t bytes)
+REPLACEMENT void *operator new[](size_t bytes)
 {
     return allocate_or_throw(bytes);
 }
 
-[[gnu::weak]] void *operator new(size_t bytes, const std::nothrow_t &) noexcept
+REPLACEMENT void *operator new(size_t bytes, const std::nothrow_t &) noexcept
 {
     return allocate(bytes);
 }
 
-[[gnu::weak]] void *operator new[](size_t bytes, const std::nothrow_t &) noexcept
+REPLACEMENT void *operator new[](size_t bytes, const std::nothrow_t &) noexcept
 {
     return allocate(bytes);
 }
 
-[[gnu::weak]] void operator delete(void *pointer) noexcept
+REPLACEMENT void operator delete(void *pointer) noexcept
 {
     release(pointer);
 }
 
-[[gnu::weak]] void operator delete[](void *pointer) noexcept
+REPLACEMENT void operator delete[](void *pointer) noexcept
 {
     release(pointer);
 }
 
-[[gnu::weak]] void operator delete(void *pointer, size_t) noexcept
+REPLACEMENT void operator delete(void *pointer, size_t) noexcept
 {
     release(pointer);
 }
 
-[[gnu::weak]] void operator delete[](void *pointer, size_t) noexcept
+REPLACEMENT void operator delete[](void *pointer, size_t) noexcept
 {
     release(pointer);
 }
 
-[[gnu::weak]] void operator delete(void *pointer, const std::nothrow_t &) noexcept
+REPLACEMENT void operator delete(void *pointer, const std::nothrow_t &) noexcept
 {
     release(pointer);
 }
 
-[[gnu::weak]] void operator delete[](void *pointer, const std::nothrow_t &) noexcept
+REPLACEMENT void operator delete[](void *pointer, const std::nothrow_t &) noexcept
 {
     release(pointer);
 }

@@ -276,7 +276,7 @@ def hiredis():
     out = os.path.join(temporary_folder("cairn-hiredis"), "hiredis")
     if shutil.which("gcc") is None or not os.path.exists("/usr/include/hiredis/hiredis.h"):
         skip("no gcc or no libhiredis-dev")
-    subprocess.run(["gcc", "-std=gnu11", "-O1", "-Wall", "-Wextra", "-Werror", "-o", out,
+    subprocess.run(["gcc", "-std=gnu23", "-O1", "-Wall", "-Wextra", "-Werror", "-o", out,
                     os.path.join(ROOT, "tests", "clients", "hiredis.c"), "-lhiredis", "-luv"], check=True, timeout=60)
     return out
 

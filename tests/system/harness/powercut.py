@@ -16,7 +16,7 @@ def shim() -> str:
         skip("gcc is not there to build the shim")
     out = os.path.join(temporary_folder("cairn-powercut"), "powercut.so")
     sources = [os.path.join(ROOT, "tests", "power", name) for name in ("powercut.c", "disk.c")]
-    subprocess.run(["gcc", "-std=gnu11", "-O2", "-D_GNU_SOURCE", "-fPIC", "-shared", "-o", out, *sources, "-ldl", "-lpthread"],
+    subprocess.run(["gcc", "-std=gnu23", "-O2", "-D_GNU_SOURCE", "-fPIC", "-shared", "-o", out, *sources, "-ldl", "-lpthread"],
                    check=True, timeout=120)
     return out
 
