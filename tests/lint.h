@@ -8,6 +8,12 @@
 #include "base/err.h"
 #include "server/run/reply.h"
 
+#include <stdarg.h>
+
+/* The analyzer does not recognise the builtin behind the va_start of C23, and would take every list for uninitialized. */
+#undef va_start
+#define va_start(list, last) __builtin_va_start(list, last)
+
 #define err_set(e, ...) (err_set(e, __VA_ARGS__), (e))
 #define err_context(e, ...) (err_context(e, __VA_ARGS__), (e))
 #define reply_error(...) (reply_error(__VA_ARGS__), ERR_REPLIED)

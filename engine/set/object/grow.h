@@ -4,17 +4,14 @@
 #ifndef CAIRN_ENGINE_SET_OBJECT_GROW_H
 #define CAIRN_ENGINE_SET_OBJECT_GROW_H
 
-#include "base/check.h"
-
-#include <stdlib.h>
+#include "base/alloc.h"
 
 /* Makes room for one more item. An array without capacity gets room for `least` items. */
 #define GROW(array, count, capacity, least)                                                                                                \
     do {                                                                                                                                   \
         if ((count) == (capacity)) {                                                                                                       \
-            (capacity) = (capacity) != 0 ? (capacity)*2 : (least);                                                                         \
-            (array) = realloc((array), (capacity) * sizeof *(array));                                                                      \
-            check((array) != NULL);                                                                                                        \
+            (capacity) = (capacity) != 0 ? (capacity) * 2 : (least);                                                                       \
+            (array) = xrealloc((array), (capacity) * sizeof *(array));                                                                     \
         }                                                                                                                                  \
     } while (0)
 

@@ -88,7 +88,7 @@ def _():
 def _():
     if subject_is_redis():
         return
-    no_directives = re.compile(r"(redis|cairn)-[a-z-]+|(add|del|set|apt)-[a-z]+|clang-format-14|"
+    no_directives = re.compile(r"(redis|cairn)-[a-z-]+|(add|del|set|apt)-[a-z]+|clang-format-22|"
                                r"tot-(net-in|net-out|cmds)|(active|seen)-time|entries-read|"          # fields of CLIENT LIST and XINFO
                                r"backup-times|self-repair|"  # a file, and a check
                                r"group-member|slot-ledger|slot-imports|handing-over|"  # files, and a migration's state
