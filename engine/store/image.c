@@ -80,15 +80,16 @@ static enum err copy_part(int from, int to, uint64_t size, const char *path)
     uint8_t *block = xmalloc(BLOCK_COPY_BYTES);
     enum err e = OK;
 
-    while (size > 0 && e == OK) {
-        ssize_t got = read(from, block, size < BLOCK_COPY_BYTES ? size : BLOCK_COPY_BYTES);
+    /* A short write sets no errno. The write of the remaining bytes then tells whether the disk is full. */
+    for (uint64_t at = 0; at < size && e == OK;) {
+        ssize_t got = pread(from, block, size - at < BLOCK_COPY_BYTES ? size - at : BLOCK_COPY_BYTES, (off_t)at), written;
 
         if (got == 0)
             e = err_set(ERR_IO, "%s: the file was truncated while it was being read", path);
-        else if (got < 0 || write(to, block, (size_t)got) != got)
+        else if (got < 0 || (written = write(to, block, (size_t)got)) < 0)
             e = failed(path);
         else
-            size -= (uint64_t)got;
+            at += (uint64_t)written;
     }
     free(block);
     return e;
@@ -102,11 +103,11 @@ static enum err copy_manifest(struct store *s, const struct store_image *image, 
 
     snprintf(from, sizeof from, "%s/%s", s->path, image->manifest);
     snprintf(to, sizeof to, "%s/%s", dir, image->manifest);
-    in = open(from, O_RDONLY | O_CLOEXEC);
+    if ((in = open(from, O_RDONLY | O_CLOEXEC)) < 0)
+        return failed(from);
     out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    e = in < 0 || out < 0 ? failed(in < 0 ? from : to) : copy_part(in, out, image->manifest_bytes, to);
-    if (in >= 0)
-        close(in);
+    e = out < 0 ? failed(to) : copy_part(in, out, image->manifest_bytes, to);
+    close(in);
     if (out >= 0)
         close(out);
     return e;

@@ -102,7 +102,7 @@ struct log_copy {
 static enum err put(struct log_copy *c, struct slice bytes)
 {
     hash_run_add(c->sum, bytes);
-    return fwrite(bytes.data, bytes.size, 1, c->to) == 1 ? OK : failed(c->dir);
+    return bytes.size == 0 || fwrite(bytes.data, bytes.size, 1, c->to) == 1 ? OK : failed(c->dir);
 }
 
 /* With the header that it has: of a log that has not grown the copy is the same again. */

@@ -160,13 +160,12 @@ enum err manifest_make_current(const char *dir, const char *name)
 {
     char path[STORE_PATH_BYTES];
     FILE *current;
+    int error;
 
     (void)snprintf(path, sizeof path, "%s/" STORE_CURRENT_FILE, dir);
-    if ((current = fopen(path, "we")) != NULL) {
-        bool is_written = fprintf(current, "%s\n", name) > 0;
-
-        if (fclose(current) == 0 && is_written)
-            return OK;
-    }
-    return err_set(errno == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: %s", path, strerror(errno));
+    current = fopen(path, "we");
+    error = current == NULL || fprintf(current, "%s\n", name) < 0 ? errno : 0;
+    if (current != NULL && fclose(current) != 0 && error == 0)
+        error = errno;
+    return error == 0 ? OK : err_set(error == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: %s", path, strerror(error));
 }
