@@ -187,6 +187,39 @@ def _() -> None:
         require_promotion_counts(r, repository)
 
 
+@test("a restore needs --owner after the takeover of a replica that knows only of an earlier standby's removal", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, replicas=1, **options) as r:
+        master, = r.masters()
+        replica, = (node for node in r.east if node is not master)
+        standby, = r.west
+        tool("remove", master.address, "--region", "west")
+        wait_until(lambda: standby.address not in ask(replica, "INFO", "standby"), 60, "the replica forgets the standby")
+        write(r, "first")
+        repository.backup(master)
+        wait_archived(r)
+        before = now()
+        equal(replica.stop(), 0)
+        standby.wipe()
+        must(standby.start(), "CLUSTER", "MEET", master.host, master.port)
+        r.replicate(standby, master)
+        r.settle()
+        promote_and_stop_west(r, repository)
+        must(replica.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
+        write(r, "east")
+        after = now()
+        repository.backup(replica)
+        wait_archived(r)
+    owners = {o["origin"]: o["id"] for o in json.loads(repository.run("list", "--json"))["owners"]}
+    for until in ([], ["--until=latest"], [f"--until={after}"]):
+        text = repository.run("export", *until, "latest", temporary_folder() + "/dump.rdb", status=1)
+        true("lacks writes" in text and "--owner" in text, text)
+    equal(keys(repository, f"--until={before}"), "first")
+    equal(keys(repository, "--until=latest", f"--owner={owners['discarded']}"), "first old west")
+    equal(keys(repository, "--until=latest", f"--owner={owners['original']}"), "east first")
+
+
 @test("a list that was set before a standby existed does not remove that standby when the only node that lists it stops", seconds=240)
 def _() -> None:
     with GroupBeforeStandby() as r:

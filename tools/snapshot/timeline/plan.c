@@ -438,8 +438,10 @@ static enum err choose(struct planning *p)
     TRY(copy_check(p));
     if (p->plan->until.wanted ? p->plan->until.time_ms == INT64_MAX : strcmp(p->o->name, "latest") == 0)
         TRY(owner_choice_check_regions(&p->request, p->owner));
-    if (p->plan->until.wanted || strcmp(p->o->name, "latest") == 0)
+    if (p->plan->until.wanted || strcmp(p->o->name, "latest") == 0) {
+        TRY(owner_choice_check_survivor(&p->request, p->owner));
         TRY(owner_choice_check_unrelated(&p->request, p->owner));
+    }
     warn_of_replaced_region(p);
     p->plan->backup = &p->backup->manifest;
     p->plan->owner = p->owner;
