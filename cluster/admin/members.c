@@ -31,6 +31,7 @@ static const char *numeric_address(const struct census_node *n)
 enum err operation_join(const struct operation *op)
 {
     char port[PORT_TEXT_SIZE], bus_port[PORT_TEXT_SIZE];
+    bool have_met;
     enum err e;
 
     snprintf(port, sizeof port, "%u", op->other->endpoint.port);
@@ -39,12 +40,14 @@ enum err operation_join(const struct operation *op)
     TRY(operation_provision(op, op->other, op->node));
     TRY(operation_send(op, op->node, NET_WORDS("MEET", numeric_address(op->other), port, bus_port)));
     e = operation_await(op, "joins the cluster", knows_both);
-    if (e == ERR_AGAIN && info_text_number(census_info(op->node), "cluster_slots_assigned") > 0)
-        return err_set(e, "%s is not accepted yet; a cluster refuses a node for a minute after forgetting it", ADDRESS_OF(op->node));
-    if (e == ERR_AGAIN)
-        return err_set(e, "%s and %s do not reach each other on the cluster bus: check tls-cluster, and that the ports %u and %s are open",
-                       ADDRESS_OF(op->node), ADDRESS_OF(op->other), op->node->row.bus_port, bus_port);
-    return e;
+    if (e != ERR_AGAIN)
+        return e;
+    TRY(operation_ask_view(op, op->node, knows_both, &have_met));
+    if (have_met)
+        return err_set(e, "%s is not accepted yet: its bus port %u must be open, and " OPERATION_BAN_HINT, ADDRESS_OF(op->node),
+                       op->node->row.bus_port);
+    return err_set(e, "%s and %s do not reach each other on the cluster bus: check tls-cluster, and that the ports %u and %s are open",
+                   ADDRESS_OF(op->node), ADDRESS_OF(op->other), op->node->row.bus_port, bus_port);
 }
 
 /* ---- Replicating ---- */

@@ -85,7 +85,7 @@ enum err operation_read_view(const struct net_call *call, struct node_table *vie
     return node_table_read_standby(view, buf_slice(&net_call_reply(call, 1)->text), false);
 }
 
-static enum err ask_view(const struct operation *op, const struct census_node *n, operation_condition *holds, bool *out)
+enum err operation_ask_view(const struct operation *op, const struct census_node *n, operation_condition *holds, bool *out)
 {
     struct node_table *view = xcalloc(1, sizeof *view);
     struct net_call call = {.to = n->endpoint};
@@ -111,7 +111,7 @@ enum err operation_await(const struct operation *op, const char *what, operation
         bool done = asked[i] == NULL;
 
         if (!done)
-            TRY(ask_view(op, asked[i], holds, &done));
+            TRY(operation_ask_view(op, asked[i], holds, &done));
         if (done)
             i++;
         else if ((e = waiter_pause(&w, "%s %s", ADDRESS_OF(op->node), what)) != OK)

@@ -19,6 +19,9 @@ struct operation {
     uint64_t later_bytes;            /* of the migrations that follow in the same step */
 };
 
+/* Why a member may not know a node that has joined: an interrupted removal has left the node its old ID. */
+#define OPERATION_BAN_HINT "a member ignores a node for a minute after forgetting it"
+
 #define ADDRESS_OF(node) NET_ENDPOINT_TEXT(&(node)->endpoint)
 
 /* ---- operation.c ---- */
@@ -39,6 +42,9 @@ enum err operation_read_view(const struct net_call *call, struct node_table *vie
 /* Waits until the condition holds in the list of nodes of the seed, and of the operation's nodes. ERR_AGAIN after OPERATION_GOSSIP_MS. */
 typedef bool operation_condition(const struct operation *op, const struct node_table *view);
 enum err operation_await(const struct operation *op, const char *what, operation_condition *holds) WARN_UNUSED;
+
+/* Asks once whether the condition holds in the list of one node. */
+enum err operation_ask_view(const struct operation *op, const struct census_node *n, operation_condition *holds, bool *out) WARN_UNUSED;
 
 /* Where no guard applies, this at least asks whether the node is the same process in the same role. ERR_AGAIN if it is not. */
 enum err operation_confirm_unchanged(const struct operation *op, const struct census_node *n) WARN_UNUSED;

@@ -143,8 +143,11 @@ static enum err check_view(const struct census *c, const struct net_call *call, 
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
         const struct node_row *row = node_table_find(view, n->row.id);
 
-        if (takes_part(c, n) && (row == NULL || row->is_failed || row->is_suspected || row->slot_count != n->row.slot_count ||
-                                 strcmp(row->master, n->row.master) != 0))
+        if (!takes_part(c, n))
+            continue;
+        if (row == NULL)
+            return err_set(ERR_AGAIN, "%s does not know %s yet; " OPERATION_BAN_HINT, NET_ENDPOINT_TEXT(&call->to), ADDRESS_OF(n));
+        if (row->is_failed || row->is_suspected || row->slot_count != n->row.slot_count || strcmp(row->master, n->row.master) != 0)
             return err_set(ERR_AGAIN, "%s does not see %s in its present role yet", NET_ENDPOINT_TEXT(&call->to), ADDRESS_OF(n));
     }
     return OK;

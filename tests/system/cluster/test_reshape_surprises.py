@@ -91,3 +91,18 @@ def _() -> None:
     with Server(cluster=True, arguments=["--rename-command", "AUTH", "LOGIN"]) as node:
         done = run("create", node.address, REDISCLI_AUTH="open-sesame")
         true(done.returncode == 1 and "unknown command" in done.stderr and "open-sesame" not in done.stderr, done.stderr)
+
+
+@test("add names the ban of a node whose removal was interrupted, and succeeds once the ban has ended", seconds=300)
+def _() -> None:
+    with Cluster(5, create=False) as c:
+        create(c, shards=2)
+        spare = next(n for n in c.nodes if n.info("replication")["role"] == "slave")
+        others, old_id = [n for n in c.nodes if n is not spare], c.id_of(spare)
+        must(spare, "CLUSTER", "RESET", "SOFT")
+        for node in others:
+            must(node, "CLUSTER", "FORGET", old_id)
+        text = tool("add", others[0].address, spare.address, "--timeout", 10, status=1)
+        true("for a minute after forgetting it" in text.splitlines()[-1] and "tls-cluster" not in text, text)
+        tool("add", others[0].address, spare.address)
+        equal([len(c.table(node)) for node in c.nodes], [5] * 5)
