@@ -28,15 +28,15 @@ static inline void *alloc_checked(void *memory, const char *file, int line)
     do {                                                                                                                                   \
         if ((count) == (capacity)) {                                                                                                       \
             (capacity) = (capacity) != 0 ? 2 * (capacity) : (first);                                                                       \
-            (items) = xrealloc(items, (capacity) * sizeof(__typeof__(*(items))));                                                          \
+            (items) = xrealloc(items, (capacity) * sizeof(typeof(*(items))));                                                              \
         }                                                                                                                                  \
     } while (0)
 
 /* The same for an array that stores no capacity, and is full at each power of two. Only this macro may allocate such an array. */
 #define ALLOC_GROW_BY_COUNT(items, count)                                                                                                  \
     do {                                                                                                                                   \
-        if (((count) & ((count)-1)) == 0)                                                                                                  \
-            (items) = xrealloc(items, ((count) != 0 ? 2 * (count) : 1) * sizeof(__typeof__(*(items))));                                    \
+        if (((count) & ((count) - 1)) == 0)                                                                                                \
+            (items) = xrealloc(items, ((count) != 0 ? 2 * (count) : 1) * sizeof(typeof(*(items))));                                        \
     } while (0)
 
 #endif

@@ -10,7 +10,7 @@
 
 enum { SORT_RUN_ITEMS = 32768 };
 
-_Static_assert(sizeof(struct buf) % _Alignof(max_align_t) == 0, "the items are aligned as malloc would align them");
+static_assert(sizeof(struct buf) % alignof(max_align_t) == 0, "the items are aligned as malloc would align them");
 
 static struct buf owner_of(const void *array)
 {

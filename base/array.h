@@ -6,7 +6,6 @@
 #ifndef CAIRN_BASE_ARRAY_H
 #define CAIRN_BASE_ARRAY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* An array that is kept for reuse should be freed if it has more items than this, or it would keep a part of the budget. */

@@ -24,7 +24,6 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #define BACKGROUND_FOREVER INT64_MAX
 

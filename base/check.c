@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Noreturn void check_failed(const char *file, int line, const char *text)
+[[noreturn]] void check_failed(const char *file, int line, const char *text)
 {
     fprintf(stderr, "%s:%d: check failed: %s\n", file, line, text);
     abort();

@@ -7,7 +7,7 @@
 #define CAIRN_BASE_CHECK_H
 
 /* Prints "file:line: check failed: text" to stderr and aborts. */
-_Noreturn void check_failed(const char *file, int line, const char *text);
+[[noreturn]] void check_failed(const char *file, int line, const char *text);
 
 #define check(x) ((x) ? (void)0 : check_failed(__FILE__, __LINE__, #x))
 

@@ -8,8 +8,6 @@
 
 #include "base/types.h"
 
-#include <stdbool.h>
-
 struct duty_cycle {
     int percent;          /* of the time that the work may take, from 1 to 100 */
     msec_t rest_ms_max;   /* the longest rest, however long a step was */

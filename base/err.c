@@ -13,7 +13,7 @@ enum { TEXT_BYTES_MAX = 512 };
  * It starts as the empty string. The byte after it gives every program a .tdata section: without one, mold 1.10 links a program that does
  * not load whenever its code happens to end within the last bytes of a page.
  */
-static _Thread_local char text[TEXT_BYTES_MAX] = {[1] = 1};
+static thread_local char text[TEXT_BYTES_MAX] = {[1] = 1};
 
 enum err err_set(enum err e, const char *format, ...)
 {

@@ -11,7 +11,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 /* Both follow symbolic links. The second does not return ERR_NOT_FOUND. */

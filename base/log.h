@@ -4,8 +4,6 @@
 #ifndef CAIRN_BASE_LOG_H
 #define CAIRN_BASE_LOG_H
 
-#include <stdbool.h>
-
 enum log_level { LOG_DEBUG_, LOG_VERBOSE, LOG_NOTICE, LOG_WARNING, LOG_NOTHING };
 
 /* Thread-safe. The clock and process id are read by the sink. */

@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,16 +23,16 @@ enum { KIND_MASK = 0xff, ALLOWANCE_SHIFT = 8, ALLOWANCE_MAX = 0xffffff, SERIAL_S
 enum { LOOP_QUIET_MS = 200 }; /* an idle loop sleeps between two timers, and that is not worth a look at /proc */
 
 struct slot {
-    _Alignas(CACHE_LINE_BYTES) atomic_int thread_id; /* 0: the slot is free */
-    _Atomic uint64_t operation, turn;                /* 0: there is none */
-    uint64_t serial;                                 /* of the owner; the next owner continues it */
+    alignas(CACHE_LINE_BYTES) atomic_int thread_id; /* 0: the slot is free */
+    _Atomic uint64_t operation, turn;               /* 0: there is none */
+    uint64_t serial;                                /* of the owner; the next owner continues it */
 };
 
 static struct slot slots[PROGRESS_THREADS_MAX];
 static atomic_size_t slots_used;
 static pthread_once_t key_once = PTHREAD_ONCE_INIT;
 static pthread_key_t key;
-static _Thread_local struct slot *own, unobserved;
+static thread_local struct slot *own, unobserved;
 
 /* ---- Marking ---- */
 

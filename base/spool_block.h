@@ -8,7 +8,6 @@
 #ifndef CAIRN_BASE_SPOOL_BLOCK_H
 #define CAIRN_BASE_SPOOL_BLOCK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

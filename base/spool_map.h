@@ -9,7 +9,6 @@
 #ifndef CAIRN_BASE_SPOOL_MAP_H
 #define CAIRN_BASE_SPOOL_MAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

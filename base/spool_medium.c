@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 enum { SLAB_BLOCKS = 32, SIZES = 9 };
-_Static_assert(SPOOL_MEDIUM_BYTES << (SIZES - 1) == SPOOL_LARGE_BYTES, "the largest block holds any medium buffer");
+static_assert(SPOOL_MEDIUM_BYTES << (SIZES - 1) == SPOOL_LARGE_BYTES, "the largest block holds any medium buffer");
 
 struct slab {
     struct slab *next;

@@ -3,7 +3,6 @@
  */
 #include "base/syslog.h"
 
-#include <stdbool.h>
 #include <syslog.h>
 
 static bool is_open; /* Set once */

@@ -8,7 +8,6 @@
 #include "base/types.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 
 /* Starts run(context). name: at most 15 characters, copied. ERR_NO_MEMORY: the system has no thread left; *out is undefined. */
 enum err thread_start(pthread_t *out, const char *name, void *(*run)(void *), void *context) WARN_UNUSED;

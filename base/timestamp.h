@@ -6,8 +6,6 @@
 
 #include "base/types.h"
 
-#include <stdbool.h>
-
 /*
  * Parses DATE [TIME] [ZONE] into Unix time in milliseconds:
  *

@@ -28,7 +28,7 @@ struct reader {
     int64_t until_us;
 };
 
-_Noreturn static void fail(const char *what)
+[[noreturn]] static void fail(const char *what)
 {
     perror(what);
     _exit(1);

@@ -11,7 +11,6 @@
 #include <dlfcn.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/prctl.h>
@@ -30,8 +29,8 @@ typedef int mutex_call(pthread_mutex_t *mutex);
 static mutex_call *real_lock, *real_trylock, *real_unlock;
 static pthread_key_t thread_end;
 static int64_t clock_read_ns; /* 0 until the library is set up */
-static _Thread_local struct usage usages[MUTEXES_MAX] __attribute__((tls_model("initial-exec")));
-static _Thread_local bool is_registered; /* the report itself locks mutexes, and must not ask for another report */
+static thread_local struct usage usages[MUTEXES_MAX] __attribute__((tls_model("initial-exec")));
+static thread_local bool is_registered; /* the report itself locks mutexes, and must not ask for another report */
 
 static int64_t now_ns(void)
 {

@@ -10,8 +10,6 @@
 #ifndef CAIRN_PERSISTENCE_DUMP_NOTE_H
 #define CAIRN_PERSISTENCE_DUMP_NOTE_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "persistence/vfs.h"
 

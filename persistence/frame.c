@@ -7,12 +7,12 @@
 
 #include <endian.h>
 
-_Static_assert(sizeof(struct journal_effect) == FRAME_EFFECT_BYTES, "journal_effect is the record of the table");
-_Static_assert(offsetof(struct journal_effect, slot) == 4 && offsetof(struct journal_effect, db) == 6 &&
+static_assert(sizeof(struct journal_effect) == FRAME_EFFECT_BYTES, "journal_effect is the record of the table");
+static_assert(offsetof(struct journal_effect, slot) == 4 && offsetof(struct journal_effect, db) == 6 &&
                    offsetof(struct journal_effect, kind) == 8 && offsetof(struct journal_effect, keys) == 12 &&
                    offsetof(struct journal_effect, expires) == 16,
                "journal_effect is the record of the table");
-_Static_assert(__BYTE_ORDER == __LITTLE_ENDIAN, "the effect table is copied as it is");
+static_assert(__BYTE_ORDER == __LITTLE_ENDIAN, "the effect table is copied as it is");
 
 struct header { /* As drawn in frame.h; every field is naturally aligned. */
     uint64_t sum;
@@ -21,7 +21,7 @@ struct header { /* As drawn in frame.h; every field is naturally aligned. */
     uint32_t effects, unsynced;
 };
 
-_Static_assert(sizeof(struct header) == FRAME_HEADER_BYTES, "no padding");
+static_assert(sizeof(struct header) == FRAME_HEADER_BYTES, "no padding");
 
 /* Writes one field of the header at `frame`. Copying a whole header that was just filled would make the processor wait for its stores. */
 #define PUT(frame, field, value) \

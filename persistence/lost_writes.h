@@ -18,8 +18,6 @@
 #include "base/err.h"
 #include "base/types.h"
 
-#include <stdbool.h>
-
 struct vfs;
 struct wal;
 

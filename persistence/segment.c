@@ -25,7 +25,7 @@ struct raw_header {
     uint64_t first, history, time;
 };
 
-_Static_assert(sizeof(struct raw_header) == SEGMENT_HEADER_BYTES, "no padding");
+static_assert(sizeof(struct raw_header) == SEGMENT_HEADER_BYTES, "no padding");
 
 struct sealed_header {
     uint64_t magic, sum;
@@ -33,7 +33,7 @@ struct sealed_header {
     uint64_t first, end, time, raw_bytes, raw_sum;
 };
 
-_Static_assert(sizeof(struct sealed_header) == SEGMENT_SEALED_HEADER_BYTES, "no padding");
+static_assert(sizeof(struct sealed_header) == SEGMENT_SEALED_HEADER_BYTES, "no padding");
 
 void segment_name(char out[SEGMENT_NAME_MAX], uint32_t generation, lsn_t first)
 {

@@ -46,7 +46,7 @@ struct wal {
     void *write_context;
 
     /* Under append_lock */
-    _Alignas(64) pthread_mutex_t append_lock;
+    alignas(64) pthread_mutex_t append_lock;
     struct wal_queue pending; /* frames that are not written */
     lsn_t position;          /* behind the last of them */
     uint64_t history_number;
@@ -57,11 +57,11 @@ struct wal {
     uint64_t frames;
 
     /* Read by everybody */
-    _Alignas(64) _Atomic lsn_t tail;
+    alignas(64) _Atomic lsn_t tail;
     _Atomic lsn_t last_change;
     _Atomic uint64_t pending_bytes;
-    _Alignas(64) _Atomic lsn_t written;
-    _Alignas(64) _Atomic lsn_t durable;
+    alignas(64) _Atomic lsn_t written;
+    alignas(64) _Atomic lsn_t durable;
     _Atomic lsn_t floor;
     _Atomic lsn_t damaged_end;   /* segments that begin before it are deleted as soon as recovery does not need them */
     _Atomic bool suspect;        /* a reader or the sealing has met bad bytes */
@@ -80,7 +80,7 @@ struct wal {
     _Atomic uint64_t sync_buckets[WAL_SYNC_BUCKETS];
 
     /* Under write_lock */
-    _Alignas(64) pthread_mutex_t write_lock;
+    alignas(64) pthread_mutex_t write_lock;
     struct wal_queue writing; /* the frames being written; empty in between */
     uint16_t written_db;     /* selected behind the last written frame */
     uint64_t written_history;

@@ -5,7 +5,6 @@
 #ifndef CAIRN_SERVER_ALLOCATOR_H
 #define CAIRN_SERVER_ALLOCATOR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct allocator_wishes {

@@ -4,8 +4,6 @@
 #ifndef CAIRN_SERVER_LIFECYCLE_H
 #define CAIRN_SERVER_LIFECYCLE_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 
 struct node;

@@ -4,7 +4,6 @@
 #ifndef CAIRN_SERVER_MEMORY_SPLIT_H
 #define CAIRN_SERVER_MEMORY_SPLIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct memory_split {

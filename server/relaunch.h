@@ -6,8 +6,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
-
 struct relaunch {
     char **argv;
     char *program, *folder;

@@ -7,8 +7,6 @@
 #include "base/err.h"
 #include "base/types.h"
 
-#include <stdbool.h>
-
 struct store;
 struct family;
 

@@ -10,7 +10,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-static _Thread_local unsigned long last_error;
+static thread_local unsigned long last_error;
 
 static void take_error(void)
 {
@@ -20,7 +20,7 @@ static void take_error(void)
 
 const char *tls_failure(void)
 {
-    static _Thread_local char text[256];
+    static thread_local char text[256];
 
     if (last_error == 0 || (ERR_GET_LIB(last_error) == ERR_LIB_SSL && ERR_GET_REASON(last_error) == SSL_R_UNEXPECTED_EOF_WHILE_READING))
         return NULL;

@@ -8,7 +8,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct ssl_ctx_st; /* OpenSSL's SSL_CTX, which holds the certificates and the rules for checking the peer */

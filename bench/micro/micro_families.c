@@ -9,7 +9,6 @@
  */
 #include <rocksdb/c.h>
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

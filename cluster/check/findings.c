@@ -46,7 +46,7 @@ static const struct check {
     {"archive", inspection_has_archive, .each_node = check_archive},
     {"backup", NULL, .each_shard = check_shard_backup, .once = check_backups},
 };
-_Static_assert(sizeof checks / sizeof *checks == FINDINGS_CHECKS, "each check has a result");
+static_assert(sizeof checks / sizeof *checks == FINDINGS_CHECKS, "each check has a result");
 
 /* ---- Options ---- */
 

@@ -19,7 +19,7 @@
 
 /* One on the wire: epoch u64, master, candidate. Epoch 0 ends the list. */
 enum { AT_MASTER = 8, AT_CANDIDATE = AT_MASTER + CLUSTER_ID_SIZE, RECORD_SIZE = AT_CANDIDATE + CLUSTER_ID_SIZE };
-_Static_assert(BALLOTS_MAX * RECORD_SIZE <= CODEC_SLOTS_SIZE, "all ballots go into one vote");
+static_assert(BALLOTS_MAX * RECORD_SIZE <= CODEC_SLOTS_SIZE, "all ballots go into one vote");
 
 static void drop(struct cluster *c, unsigned at)
 {

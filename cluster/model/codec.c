@@ -59,9 +59,9 @@ enum {
     REGION_HEAD_SIZE = 8,
 };
 
-_Static_assert(AT_MFLAGS + 3 == CODEC_HEADER_SIZE, "header layout");
-_Static_assert(AT_SLOTS + CODEC_SLOTS_SIZE == AT_MASTER, "header layout");
-_Static_assert(AT_REGION + CLUSTER_REGION_SIZE - 1 == AT_SECOND_PORT, "header layout");
+static_assert(AT_MFLAGS + 3 == CODEC_HEADER_SIZE, "header layout");
+static_assert(AT_SLOTS + CODEC_SLOTS_SIZE == AT_MASTER, "header layout");
+static_assert(AT_REGION + CLUSTER_REGION_SIZE - 1 == AT_SECOND_PORT, "header layout");
 
 /* ---- Integers and texts ---- */
 
@@ -767,6 +767,6 @@ const char *codec_counter_name(unsigned counter)
                                         [CODEC_AUTH_DENIED] = "auth-denied", [CODEC_SUSPECT] = "suspect",
                                         [CODEC_SYNC_COUNTER] = "sync-ask", "sync-store", "sync-answer", "region"};
 
-    _Static_assert(sizeof names / sizeof names[0] == CODEC_COUNTERS, "a name for each type");
+    static_assert(sizeof names / sizeof names[0] == CODEC_COUNTERS, "a name for each type");
     return counter < CODEC_COUNTERS && names[counter] != NULL ? names[counter] : "unknown";
 }

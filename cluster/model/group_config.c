@@ -12,7 +12,7 @@
 
 enum { QUOTED_MAX = 100 };
 
-_Static_assert((int)GROUP_REGION_SIZE == (int)CLUSTER_REGION_SIZE, "the list can name every region");
+static_assert((int)GROUP_REGION_SIZE == (int)CLUSTER_REGION_SIZE, "the list can name every region");
 
 /* The table of nodes keeps a short host as the node's address, and a long one as its host name. */
 bool group_host_valid(const char *host)

@@ -4,7 +4,6 @@
 #ifndef CAIRN_CLUSTER_MODEL_GROUP_CONFIG_H
 #define CAIRN_CLUSTER_MODEL_GROUP_CONFIG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -9,8 +9,6 @@
 
 #include "base/types.h"
 
-#include <stdbool.h>
-
 /* On the wire: never renumber. */
 enum health_cause {
     HEALTH_LOG_STALLED = 1 << 0,     /* the log has made no progress for the patience, or has failed */

@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-_Static_assert((int)SYNC_MEMBERS_MAX <= RISK_LIST_MAX && (int)SYNC_WITNESSES_MAX <= RISK_LIST_MAX, "a list holds those of a record");
+static_assert((int)SYNC_MEMBERS_MAX <= RISK_LIST_MAX && (int)SYNC_WITNESSES_MAX <= RISK_LIST_MAX, "a list holds those of a record");
 
 static size_t index_of(const struct node *n)
 {

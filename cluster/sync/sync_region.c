@@ -13,7 +13,7 @@
 
 #define TERMS_PER_GENERATION UINT64_C(1000000000)
 
-_Static_assert(CODEC_GENERATION_MAX < SYNC_TERM_MAX / TERMS_PER_GENERATION, "every generation has terms");
+static_assert(CODEC_GENERATION_MAX < SYNC_TERM_MAX / TERMS_PER_GENERATION, "every generation has terms");
 
 uint64_t sync_region_origin(const struct cluster *c)
 {

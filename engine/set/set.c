@@ -18,7 +18,7 @@ enum err set_open(const struct set_options *options, struct set **out)
     struct set *s = aligned_alloc(CACHE_LINE_BYTES, bytes);
     enum err e;
 
-    _Static_assert((sizeof(struct set) | sizeof(struct cache) | sizeof(struct writer)) % CACHE_LINE_BYTES == 0, "a part is misaligned");
+    static_assert((sizeof(struct set) | sizeof(struct cache) | sizeof(struct writer)) % CACHE_LINE_BYTES == 0, "a part is misaligned");
     if (s == NULL)
         return ERR_NO_MEMORY;
     memset(s, 0, bytes);

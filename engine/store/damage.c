@@ -24,7 +24,7 @@
 
 #define DAMAGE_ROW SLICE_LITERAL("damage")
 
-static _Thread_local bool read_failed;
+static thread_local bool read_failed;
 
 /* ---- Lists of numbers ---- */
 

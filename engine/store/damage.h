@@ -12,7 +12,6 @@
 #include "base/err.h"
 #include "base/types.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct store;

@@ -18,7 +18,6 @@
 #include "base/types.h"
 #include "engine/store/rocksdb/directory.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct store;

@@ -16,8 +16,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#include <stdbool.h>
-
 struct store;
 
 /* A range of a family's rows that includes all rows of one or more damaged blocks. Both bounds belong to it. */

@@ -7,7 +7,6 @@
  * library is a little slower, never wrong.
  */
 #include <rocksdb/c.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

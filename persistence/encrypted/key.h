@@ -11,8 +11,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#include <stdbool.h>
-
 enum { KEY_BYTES = 32, KEY_ID_CHARS = 32, REPOSITORY_MARK_BYTES_MAX = 1 << 10 };
 #define REPOSITORY_MARK "cairn-repository"
 

@@ -6,8 +6,6 @@
 #ifndef CAIRN_PERSISTENCE_RDB_RDB_H
 #define CAIRN_PERSISTENCE_RDB_RDB_H
 
-#include <stdbool.h>
-
 #include <stdint.h>
 
 enum {

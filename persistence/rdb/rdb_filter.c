@@ -130,7 +130,7 @@ enum err rdb_decode_cuckoo(struct rdb_decoding *d, const struct rdb_format *f)
 
 /* ---- Writing ---- */
 
-_Static_assert((int)CUCKOO_LAYERS_MAX <= (int)BLOOM_LAYERS_MAX, "packed_bytes has room for both kinds");
+static_assert((int)CUCKOO_LAYERS_MAX <= (int)BLOOM_LAYERS_MAX, "packed_bytes has room for both kinds");
 
 struct writing {
     const struct rdb_value *value;

@@ -6,8 +6,6 @@
 
 #include "base/types.h"
 
-#include <stdbool.h>
-
 enum lack {
     LACK_NONE,
     LACK_NOT_YET,  /* the archive ends before the moment, which is normal for the last moments */

@@ -14,7 +14,7 @@
 #include "server/acl/rules_priv.h"
 #include "server/conf/config.h"
 
-_Static_assert(RULES_DIGEST_BYTES == SHA256_DIGEST_LENGTH, "passwords are kept as SHA-256");
+static_assert(RULES_DIGEST_BYTES == SHA256_DIGEST_LENGTH, "passwords are kept as SHA-256");
 
 /* ---- Life ---- */
 

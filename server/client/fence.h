@@ -6,8 +6,6 @@
 #ifndef CAIRN_SERVER_CLIENT_FENCE_H
 #define CAIRN_SERVER_CLIENT_FENCE_H
 
-#include <stdbool.h>
-
 struct clients;
 
 /*

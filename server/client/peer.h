@@ -4,7 +4,6 @@
 #ifndef CAIRN_SERVER_CLIENT_PEER_H
 #define CAIRN_SERVER_CLIENT_PEER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"

@@ -4,7 +4,6 @@
 #ifndef CAIRN_SERVER_CLIENT_PROXIED_H
 #define CAIRN_SERVER_CLIENT_PROXIED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client;

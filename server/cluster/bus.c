@@ -203,7 +203,7 @@ static enum err listen_on(struct bus *b, const char *address, uint16_t port)
 
 /* ---- The loop ---- */
 
-static _Thread_local const struct bus *running_here; /* the bus whose thread this is */
+static thread_local const struct bus *running_here; /* the bus whose thread this is */
 
 static void carry_out(struct bus *b)
 {

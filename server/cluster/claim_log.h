@@ -9,8 +9,6 @@
 
 #include "base/types.h"
 
-#include <stdbool.h>
-
 struct cluster_service;
 
 struct claim_log {

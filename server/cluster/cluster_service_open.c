@@ -121,7 +121,7 @@ static uint64_t count_keys(void *context, slot_t slot)
     return keys;
 }
 
-_Static_assert((int)CLUSTER_HISTORIES_MAX == HISTORY_ANCESTORS_MAX + 1, "the core is told of a log's history and of all its ancestors");
+static_assert((int)CLUSTER_HISTORIES_MAX == HISTORY_ANCESTORS_MAX + 1, "the core is told of a log's history and of all its ancestors");
 
 /* A start after a power cut begins a new history, so a replica that is ahead may still have the replication ID of an ancestor. */
 static struct cluster_found_log found_log(struct wal *wal, lsn_t end)

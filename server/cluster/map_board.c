@@ -30,7 +30,7 @@ struct map_board {
 /* A thread's cell has the thread's number, for all boards of the process. It is free again when the thread ends. */
 static atomic_bool taken[READERS_MAX];
 static atomic_uint readers; /* one behind the highest number that was ever taken */
-static _Thread_local unsigned my_number = READERS_MAX;
+static thread_local unsigned my_number = READERS_MAX;
 static pthread_key_t leaving;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 

@@ -8,8 +8,6 @@
 #include "base/err.h"
 #include "base/types.h"
 
-#include <stdbool.h>
-
 struct journal;
 struct set;
 struct slot_drop;

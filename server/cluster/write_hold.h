@@ -8,8 +8,6 @@
 #ifndef CAIRN_SERVER_CLUSTER_WRITE_HOLD_H
 #define CAIRN_SERVER_CLUSTER_WRITE_HOLD_H
 
-#include <stdbool.h>
-
 #include "base/types.h"
 
 struct write_hold;

@@ -36,7 +36,7 @@ enum {
     FAILOVER_MAX_MS = 24 * 3600 * 1000,
 };
 
-_Static_assert((int)GROUP_PEERS_MAX <= (int)GROUP_VIEW_NODES_MAX, "the view holds every node of the report");
+static_assert((int)GROUP_PEERS_MAX <= (int)GROUP_VIEW_NODES_MAX, "the view holds every node of the report");
 
 struct group_service {
     struct node *node;

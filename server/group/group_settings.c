@@ -33,7 +33,7 @@ static const char *const compared[] = {
 };
 
 enum { COMPARED = sizeof compared / sizeof *compared };
-_Static_assert((int)COMPARED <= (int)GROUP_SETTINGS, "the bus carries a digest of each");
+static_assert((int)COMPARED <= (int)GROUP_SETTINGS, "the bus carries a digest of each");
 
 void group_settings_read(struct config *c, struct group_config *out)
 {

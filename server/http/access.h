@@ -4,8 +4,6 @@
 #ifndef CAIRN_SERVER_HTTP_ACCESS_H
 #define CAIRN_SERVER_HTTP_ACCESS_H
 
-#include <stdbool.h>
-
 struct http_request;
 
 /* 0, or the status to refuse with. */

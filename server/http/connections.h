@@ -9,8 +9,6 @@
 #ifndef CAIRN_SERVER_HTTP_CONNECTIONS_H
 #define CAIRN_SERVER_HTTP_CONNECTIONS_H
 
-#include <stdbool.h>
-
 enum {
     HTTP_PAGES_MAX = 32, /* that are computed at the same time, apart from health checks */
     HTTP_CONNECTIONS_MAX = 40,

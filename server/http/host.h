@@ -4,8 +4,6 @@
 #ifndef CAIRN_SERVER_HTTP_HOST_H
 #define CAIRN_SERVER_HTTP_HOST_H
 
-#include <stdbool.h>
-
 struct node;
 
 /*

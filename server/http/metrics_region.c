@@ -28,10 +28,7 @@ static void lag(struct scrape *s)
     sample_end(s, seconds);
 }
 
-#define GAUGE(field, help)                                                                                                                 \
-    {                                                                                                                                      \
-        "cairn_" field, METRIC_GAUGE, field, 1, NULL, help                                                                                 \
-    }
+#define GAUGE(field, help) {"cairn_" field, METRIC_GAUGE, field, 1, NULL, help}
 
 const struct metric metrics_region[] = {
     {"cairn_region_info", METRIC_GAUGE, NULL, 1, region_info, "Always 1. The labels give the name and the role of this node's region."},

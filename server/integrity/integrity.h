@@ -9,8 +9,6 @@
 #ifndef CAIRN_SERVER_INTEGRITY_INTEGRITY_H
 #define CAIRN_SERVER_INTEGRITY_INTEGRITY_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "engine/set/maintain/repair.h"
 

@@ -15,7 +15,7 @@ struct head {
     uint16_t version, zero;
     uint32_t rows, bytes;
 };
-_Static_assert(sizeof(struct head) == MOVE_ROWS_HEAD_BYTES, "the head is as drawn");
+static_assert(sizeof(struct head) == MOVE_ROWS_HEAD_BYTES, "the head is as drawn");
 
 static const char MAGIC[4] = {'C', 'N', 'm', 'r'};
 

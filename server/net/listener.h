@@ -6,7 +6,6 @@
 #ifndef CAIRN_SERVER_NET_LISTENER_H
 #define CAIRN_SERVER_NET_LISTENER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

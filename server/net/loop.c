@@ -35,7 +35,7 @@ struct workers {
     struct worker_shared **pointers;
 };
 
-static _Thread_local struct worker *here; /* the worker whose thread this is; NULL: another thread */
+static thread_local struct worker *here; /* the worker whose thread this is; NULL: another thread */
 
 static void flush(struct worker *w);
 static void on_idle(uv_idle_t *idle);
@@ -345,7 +345,7 @@ static void note_time(struct worker *w)
 static void on_cron(uv_timer_t *timer)
 {
     struct worker *w = timer->data;
-    static _Thread_local unsigned round;
+    static thread_local unsigned round;
     struct conn *next;
 
     progress_loop_turn();

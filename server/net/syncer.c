@@ -52,7 +52,7 @@ struct syncer {
     struct waiting_worker waiting[];
 };
 
-static _Thread_local const struct worker_shared *here; /* the worker whose thread this is; NULL: another thread */
+static thread_local const struct worker_shared *here; /* the worker whose thread this is; NULL: another thread */
 
 static void ask_sync(struct syncer *s)
 {

@@ -8,7 +8,6 @@
 #ifndef CAIRN_SERVER_NET_SYNCER_H
 #define CAIRN_SERVER_NET_SYNCER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/slice.h"

@@ -4,7 +4,6 @@
 #ifndef CAIRN_SERVER_NET_TLS_H
 #define CAIRN_SERVER_NET_TLS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -13,8 +13,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#include <stdbool.h>
-
 struct tls_context;
 struct tls_pipe;
 

@@ -4,8 +4,6 @@
 #ifndef CAIRN_SERVER_NET_TLS_SETTINGS_H
 #define CAIRN_SERVER_NET_TLS_SETTINGS_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 
 struct config;

@@ -45,7 +45,7 @@ struct commit_gate {
     _Atomic uint64_t unknown_outcomes;
 };
 
-_Static_assert(offsetof(struct commit_gate, state) == 0, "commit_gate_state reads the first member");
+static_assert(offsetof(struct commit_gate, state) == 0, "commit_gate_state reads the first member");
 
 /* What a change has to announce once the lock is released. */
 struct news {

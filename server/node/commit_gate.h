@@ -15,7 +15,6 @@
 #define CAIRN_SERVER_NODE_COMMIT_GATE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "base/err.h"
 #include "base/types.h"

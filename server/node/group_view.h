@@ -8,8 +8,6 @@
 #ifndef CAIRN_SERVER_NODE_GROUP_VIEW_H
 #define CAIRN_SERVER_NODE_GROUP_VIEW_H
 
-#include <stdbool.h>
-
 #include "base/types.h"
 
 struct node;

@@ -6,8 +6,6 @@
 #ifndef CAIRN_SERVER_NODE_HEALTH_H
 #define CAIRN_SERVER_NODE_HEALTH_H
 
-#include <stdbool.h>
-
 #include "cluster/model/health.h"
 
 struct node;

@@ -6,8 +6,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
-
 enum { INTRODUCTION_BYTES_MAX = 1024 };
 
 enum introduction {

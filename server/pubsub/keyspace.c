@@ -15,7 +15,7 @@
 #include "server/node/node.h"
 #include "server/run/waiting.h"
 
-_Static_assert((int)EVENT_GENERIC == NOTIFY_GENERIC && (int)EVENT_STRING == NOTIFY_STRING && (int)EVENT_LIST == NOTIFY_LIST &&
+static_assert((int)EVENT_GENERIC == NOTIFY_GENERIC && (int)EVENT_STRING == NOTIFY_STRING && (int)EVENT_LIST == NOTIFY_LIST &&
                    (int)EVENT_SET == NOTIFY_SET && (int)EVENT_HASH == NOTIFY_HASH && (int)EVENT_ZSET == NOTIFY_ZSET &&
                    (int)EVENT_EXPIRED == NOTIFY_EXPIRED && (int)EVENT_EVICTED == NOTIFY_EVICTED &&
                    (int)EVENT_STREAM == NOTIFY_STREAM && (int)EVENT_MODULE == NOTIFY_MODULE && (int)EVENT_MISS == NOTIFY_MISS &&

@@ -79,7 +79,7 @@ inline struct permit_options execute_admission(const struct executor *x, const s
                                    .writes = writes, .reserved = x->reserved};
 }
 
-_Static_assert((int)SCRIPT_OCCUPIES == (int)TXN_OCCUPIES, "clients are held back, and not refused, while a transaction awaits a permit");
+static_assert((int)SCRIPT_OCCUPIES == (int)TXN_OCCUPIES, "clients are held back, and not refused, while a transaction awaits a permit");
 
 /* ---- Running ---- */
 

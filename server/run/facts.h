@@ -4,7 +4,6 @@
 #ifndef CAIRN_SERVER_RUN_FACTS_H
 #define CAIRN_SERVER_RUN_FACTS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,8 +4,6 @@
 #ifndef CAIRN_SERVER_RUN_HOT_KEYS_H
 #define CAIRN_SERVER_RUN_HOT_KEYS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/types.h"
 

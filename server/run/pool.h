@@ -10,7 +10,6 @@
 #ifndef CAIRN_SERVER_RUN_POOL_H
 #define CAIRN_SERVER_RUN_POOL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

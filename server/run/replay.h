@@ -7,7 +7,6 @@
 #ifndef CAIRN_SERVER_RUN_REPLAY_H
 #define CAIRN_SERVER_RUN_REPLAY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

@@ -170,7 +170,7 @@ static void place_add(struct resp_parser *p, size_t at, size_t size)
 /* Bulk strings as far as the bytes go. RESP_REQUEST: all are there. */
 static enum resp_status array_go_on(struct resp_parser *p, const uint8_t *data, size_t size, const char **error)
 {
-    static _Thread_local char text[64];
+    static thread_local char text[64];
 
     while (p->count < p->words) {
         if (!p->in_bulk) {

@@ -4,8 +4,6 @@
 #ifndef CAIRN_SERVER_RUN_SLOT_USAGE_H
 #define CAIRN_SERVER_RUN_SLOT_USAGE_H
 
-#include <stdbool.h>
-
 #include "base/types.h"
 
 struct slot_usage;

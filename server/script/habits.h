@@ -9,7 +9,6 @@
 #define CAIRN_SERVER_SCRIPT_HABITS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "base/err.h"
 

@@ -36,7 +36,7 @@ enum { LOOK_SIGNAL = SIGSYS }; /* one of those that it delivers at once */
 enum { LOOK_SIGNAL = SIGURG }; /* ignored by default */
 #endif
 
-static _Thread_local volatile sig_atomic_t hooking; /* the hook is being changed: the next tick comes soon */
+static thread_local volatile sig_atomic_t hooking; /* the hook is being changed: the next tick comes soon */
 
 /* ---- On the script's thread ---- */
 

@@ -9,7 +9,7 @@
 #include "server/sentinel/session.h"
 
 enum { HEADER_BYTES = 2 };
-_Static_assert(SENTINEL_NAME_BYTES_MAX <= UINT8_MAX, "the length of a name is kept in one byte");
+static_assert(SENTINEL_NAME_BYTES_MAX <= UINT8_MAX, "the length of a name is kept in one byte");
 
 static const struct {
     const char *subscribe, *unsubscribe, *message;

@@ -12,8 +12,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
-
 struct archive_audit;
 struct node;
 

@@ -10,8 +10,6 @@
 #ifndef CAIRN_SERVER_STAT_SAVE_H
 #define CAIRN_SERVER_STAT_SAVE_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/types.h"
 

@@ -50,7 +50,7 @@ static bool open_file(struct disk *d)
 
 static bool write_block(struct disk *d)
 {
-    _Alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
+    alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
 
     memset(block, 'p', sizeof block); /* some storage does not write zeros */
     if (pwrite(d->fd, block, sizeof block, 0) >= 0)
@@ -66,7 +66,7 @@ static bool sync_block(struct disk *d)
 
 static bool read_block(struct disk *d)
 {
-    _Alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
+    alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
 
     (void)posix_fadvise(d->fd, 0, 0, POSIX_FADV_DONTNEED); /* where there is no direct I/O */
     return pread(d->fd, block, sizeof block, 0) >= 0;

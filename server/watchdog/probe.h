@@ -4,7 +4,6 @@
 #ifndef CAIRN_SERVER_WATCHDOG_PROBE_H
 #define CAIRN_SERVER_WATCHDOG_PROBE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/types.h"

@@ -9,14 +9,13 @@
 
 #include <limits.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
 #pragma GCC visibility push(hidden)
 
 /* The C library's own functions: powercut.c finds them. */
-#define REAL(name) ((__typeof__(&name))real_##name)
+#define REAL(name) ((typeof(&name))real_##name)
 extern void *real_open, *real_close, *real_write, *real_pwrite, *real_ftruncate, *real_rename, *real_unlink, *real_mkdir;
 
 struct file;

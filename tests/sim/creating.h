@@ -6,7 +6,6 @@
 #ifndef CAIRN_TESTS_SIM_CREATING_H
 #define CAIRN_TESTS_SIM_CREATING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct creating_options {

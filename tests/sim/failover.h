@@ -5,7 +5,6 @@
 #ifndef CAIRN_TESTS_SIM_FAILOVER_H
 #define CAIRN_TESTS_SIM_FAILOVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct failover_options {

@@ -9,8 +9,6 @@
 #include "base/rng.h"
 #include "base/types.h"
 
-#include <stdbool.h>
-
 enum {
     WORLD_NODES_MAX = 1000,
     SIM_NODES_MAX = 128, /* of the histories that model the nodes' data, with a table of all pairs */

@@ -4,7 +4,6 @@
 #ifndef CAIRN_TESTS_SIM_RUN_H
 #define CAIRN_TESTS_SIM_RUN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct run_options {

@@ -24,7 +24,7 @@ __attribute__((constructor)) static void suite_patience(void)
 static inline void suite_mark_point(const char *file, int line)
 {
     enum { ALWAYS_RECORDED = 5000, SAMPLE_PERIOD = 101 };
-    static _Thread_local uint64_t count;
+    static thread_local uint64_t count;
 
     if (++count <= ALWAYS_RECORDED || count % SAMPLE_PERIOD == 0)
         _mark_point(file, line);

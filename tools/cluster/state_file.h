@@ -5,7 +5,6 @@
 #define CAIRN_TOOLS_CLUSTER_STATE_FILE_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 void state_file_path(char out[PATH_MAX], const char *format, ...) __attribute__((format(printf, 2, 3)));
 

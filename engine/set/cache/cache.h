@@ -79,9 +79,9 @@ struct cache { /* NOLINT(clang-analyzer-optin.performance.Padding): the counters
     struct key_indexes key_index;
 
     /* Written by all threads */
-    _Alignas(CACHE_LINE_BYTES) atomic_int_fast64_t bytes;
+    alignas(CACHE_LINE_BYTES) atomic_int_fast64_t bytes;
     atomic_int_fast64_t dirty_bytes, objects, data_bytes;
-    _Alignas(CACHE_LINE_BYTES) struct sweep sweep;
+    alignas(CACHE_LINE_BYTES) struct sweep sweep;
     atomic_uint_fast64_t loads, evictions;
 };
 

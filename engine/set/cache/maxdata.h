@@ -7,7 +7,6 @@
 #ifndef CAIRN_ENGINE_SET_CACHE_MAXDATA_H
 #define CAIRN_ENGINE_SET_CACHE_MAXDATA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "engine/set/object/usage.h"

@@ -6,7 +6,6 @@
 
 #include "base/types.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct set;

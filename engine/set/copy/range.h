@@ -12,8 +12,6 @@
 #include "base/slice.h"
 #include "base/types.h"
 
-#include <stdbool.h>
-
 struct set;
 struct script;
 

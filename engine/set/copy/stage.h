@@ -17,8 +17,6 @@
 #include "base/err.h"
 #include "base/types.h"
 
-#include <stdbool.h>
-
 struct set;
 struct store;
 

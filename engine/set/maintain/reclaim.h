@@ -6,7 +6,6 @@
 #ifndef CAIRN_ENGINE_SET_MAINTAIN_RECLAIM_H
 #define CAIRN_ENGINE_SET_MAINTAIN_RECLAIM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct set;

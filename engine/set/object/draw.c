@@ -15,7 +15,6 @@
  */
 #include "engine/set/object/draw.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"

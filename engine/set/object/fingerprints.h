@@ -6,7 +6,6 @@
 #ifndef CAIRN_ENGINE_SET_OBJECT_FINGERPRINTS_H
 #define CAIRN_ENGINE_SET_OBJECT_FINGERPRINTS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

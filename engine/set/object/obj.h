@@ -117,7 +117,7 @@ struct obj {
     };
     uint8_t key[];          /* key_size bytes, then room for the value */
 };
-_Static_assert(sizeof(struct obj) == 48, "each key in memory pays for it");
+static_assert(sizeof(struct obj) == 48, "each key in memory pays for it");
 
 #define OBJ_BIG_FIRST (UINT64_C(1) << 63) /* obj_big.first of a new object */
 

@@ -4,7 +4,6 @@
 #ifndef CAIRN_ENGINE_SET_OBJECT_REGION_H
 #define CAIRN_ENGINE_SET_OBJECT_REGION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A choice is an odd number, or BY_CLOCK: every region is included, and what was used lately gets another round. */

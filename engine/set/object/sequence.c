@@ -57,8 +57,8 @@ static void reserve(struct sequence *s, size_t more)
 
 void sequence_add_copy(struct sequence *s, uint32_t hash, struct slice name, struct slice value)
 {
-    size_t units = (sizeof(struct element) + name.size + value.size) / _Alignof(struct element) + 1;
-    struct element *copy = (void *)buf_reserve(&s->copies, units * _Alignof(struct element));
+    size_t units = (sizeof(struct element) + name.size + value.size) / alignof(struct element) + 1;
+    struct element *copy = (void *)buf_reserve(&s->copies, units * alignof(struct element));
 
     *copy = (struct element){.hash = hash, .name_size = (uint32_t)name.size, .value_size = (uint32_t)value.size};
     if (name.size > 0)
@@ -67,7 +67,7 @@ void sequence_add_copy(struct sequence *s, uint32_t hash, struct slice name, str
         memcpy(copy->bytes + name.size, value.data, value.size);
     reserve(s, 1);
     s->items[s->count++].key = s->copies.size;
-    s->copies.size += units * _Alignof(struct element);
+    s->copies.size += units * alignof(struct element);
 }
 
 void sequence_fill(struct sequence *s, const struct elements *e, uint32_t part, uint32_t parts)

@@ -6,7 +6,6 @@
 
 #include "base/types.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct garbage { /* Elements that the reaper has to remove */

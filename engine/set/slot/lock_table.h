@@ -12,13 +12,12 @@
 #include "base/types.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 enum { LOCKS_PER_WORD = 16 };
 
 struct lock_table {
     struct {
-        _Alignas(CACHE_LINE_BYTES) _Atomic uint32_t word;
+        alignas(CACHE_LINE_BYTES) _Atomic uint32_t word;
     } lines[SLOTS / LOCKS_PER_WORD];
 };
 

@@ -8,7 +8,6 @@
 #define CAIRN_ENGINE_SET_SLOT_LONG_HOLD_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "base/err.h"
 #include "base/types.h"

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "engine/set/slot/shared.h"
 
-static _Thread_local const struct set *held_whole; /* this thread's transaction holds all its slots */
+static thread_local const struct set *held_whole; /* this thread's transaction holds all its slots */
 
 struct timespec lock_deadline(msec_t ms)
 {

@@ -9,7 +9,6 @@
 #include "base/types.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 
 struct set;
 

@@ -13,7 +13,7 @@
 
 /* Under the slot's lock. All zero is an empty slot: a database has memory for those that it uses (databases.c). */
 struct slot { /* Ordinary commands use only the first cache line, up to `hand` */
-    _Alignas(CACHE_LINE_BYTES) struct table table;
+    alignas(CACHE_LINE_BYTES) struct table table;
     _Atomic uint64_t keys;         /* in memory or not; changed under the lock, but read without it too, like `commands` */
     uint64_t expires;              /* those of them that have an expiry time */
     struct key_index *index;       /* of its cold keys (key_index.h); NULL: none */

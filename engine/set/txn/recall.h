@@ -7,8 +7,6 @@
 #ifndef CAIRN_ENGINE_SET_TXN_RECALL_H
 #define CAIRN_ENGINE_SET_TXN_RECALL_H
 
-#include <stdbool.h>
-
 #include "engine/set/slot/long_hold.h"
 
 struct txn;

@@ -18,7 +18,7 @@
 
 #include <stdlib.h>
 
-static _Thread_local unsigned open_here; /* transactions of this thread between txn_begin and txn_end */
+static thread_local unsigned open_here; /* transactions of this thread between txn_begin and txn_end */
 
 const size_t TXNS_BYTES = sizeof(struct txns);
 

@@ -180,7 +180,7 @@ struct txns { /* NOLINT(clang-analyzer-optin.performance.Padding): what is often
     struct permits permits;
     atomic_uint_fast64_t expired, freed_later, early_writes;
     /* Held from the append of a frame until its transaction's outputs are released */
-    _Alignas(CACHE_LINE_BYTES) pthread_mutex_t release;
+    alignas(CACHE_LINE_BYTES) pthread_mutex_t release;
 };
 
 static inline struct txns *txns_of(const struct set *s)

@@ -7,8 +7,6 @@
 #include "base/err.h"
 #include "base/types.h"
 
-#include <stdbool.h>
-
 struct set;
 
 /* Everything changed so far is in the store's SSTs and the floor is beyond it (SAVE, a clean stop, checkpoint). */

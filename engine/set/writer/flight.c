@@ -317,7 +317,7 @@ void flight_finish(struct set *s, struct flight *f, size_t first)
     if (from == f->elements_count)
         return;
     /* In a slot: rows E of elements, G and K of the small ones, S by score, T of rank counts, X of the small ones. */
-    _Static_assert(ROW_ELEMENT < ROW_GARBAGE && ROW_GARBAGE < ROW_KEY && ROW_KEY < ROW_SCORE && ROW_SCORE < ROW_RANKS &&
+    static_assert(ROW_ELEMENT < ROW_GARBAGE && ROW_GARBAGE < ROW_KEY && ROW_KEY < ROW_SCORE && ROW_SCORE < ROW_RANKS &&
                    ROW_RANKS < ROW_EXPIRY, "");
     copies = xmalloc(small * sizeof *copies);
     if (small > 0) /* an early write has no rows yet, and f->rows is NULL */

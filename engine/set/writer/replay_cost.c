@@ -20,7 +20,7 @@ enum {
 
 void set_sample_work(struct set *s, uint64_t elapsed_ns, bool is_write)
 {
-    static _Thread_local int64_t sampled_us;
+    static thread_local int64_t sampled_us;
     int64_t now_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
     uint64_t used_ns = (uint64_t)(now_us - sampled_us) * 1000;
 

@@ -8,8 +8,6 @@
 
 #include "base/types.h"
 
-#include <stdbool.h>
-
 /* What has happened since the recovery position. */
 struct replay_cost {
     uint64_t work_ns; /* the processor time of writes */

@@ -3,8 +3,6 @@
 
 #include "base/clamp.h"
 
-#include <stdbool.h>
-
 enum {
     UNIT_BYTES = 16 << 10, /* so many bytes or elements count as one more small write */
     UNIT_ELEMENTS = 64,

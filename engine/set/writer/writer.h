@@ -50,7 +50,7 @@ struct writer { /* NOLINT(clang-analyzer-optin.performance.Padding): the gate ha
     struct drain *drain;          /* writer_priv.h */
     struct writer_thread *thread; /* writer.c */
     pthread_mutex_t pass;         /* one drain, flush or swap of databases at a time */
-    _Alignas(CACHE_LINE_BYTES) pthread_rwlock_t gate;
+    alignas(CACHE_LINE_BYTES) pthread_rwlock_t gate;
 };
 
 static inline struct writer *writer_of(const struct set *s)

@@ -7,7 +7,6 @@
 #define CAIRN_ENGINE_STORE_ROCKSDB_DAMAGE_ROCKSDB_H
 
 #include <rocksdb/c.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

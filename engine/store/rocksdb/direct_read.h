@@ -6,7 +6,6 @@
 #ifndef CAIRN_ENGINE_STORE_ROCKSDB_DIRECT_READ_H
 #define CAIRN_ENGINE_STORE_ROCKSDB_DIRECT_READ_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #define CAIRN_ENGINE_STORE_ROCKSDB_DIRECTORY_H
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define STORE_CURRENT_FILE "CURRENT"   /* names the manifest; a directory without it holds no database */

@@ -5,7 +5,6 @@
 #define CAIRN_ENGINE_STORE_ROCKSDB_FILE_SYSTEM_ROCKSDB_H
 
 #include <rocksdb/c.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #ifdef __cplusplus

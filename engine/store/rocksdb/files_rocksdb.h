@@ -7,7 +7,6 @@
 #define CAIRN_ENGINE_STORE_ROCKSDB_FILES_ROCKSDB_H
 
 #include <rocksdb/c.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

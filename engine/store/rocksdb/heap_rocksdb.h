@@ -4,8 +4,6 @@
 #ifndef CAIRN_ENGINE_STORE_ROCKSDB_HEAP_ROCKSDB_H
 #define CAIRN_ENGINE_STORE_ROCKSDB_HEAP_ROCKSDB_H
 
-#include <stdbool.h>
-
 #ifdef __cplusplus
 extern "C" {
 #endif

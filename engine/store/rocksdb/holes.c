@@ -29,7 +29,7 @@ static struct {
     atomic_size_t count;
 } holes = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-static _Thread_local bool shown;
+static thread_local bool shown;
 
 static uint32_t checksum_of_zeros(size_t size)
 {

@@ -10,7 +10,6 @@
 #ifndef CAIRN_ENGINE_STORE_ROCKSDB_HOLES_H
 #define CAIRN_ENGINE_STORE_ROCKSDB_HOLES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

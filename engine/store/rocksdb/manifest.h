@@ -12,8 +12,6 @@
 #include "base/slice.h"
 #include "engine/store/rocksdb/file_order.h"
 
-#include <stdbool.h>
-
 /*
  * ERR_NOT_FOUND: the folder holds no database yet. ERR_CORRUPT: it must not be opened. A tail that a crash has torn is OK.
  * Unless `order` is NULL, the intact records are applied to it.

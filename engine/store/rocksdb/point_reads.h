@@ -4,7 +4,6 @@
 #ifndef CAIRN_ENGINE_STORE_ROCKSDB_POINT_READS_H
 #define CAIRN_ENGINE_STORE_ROCKSDB_POINT_READS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /*

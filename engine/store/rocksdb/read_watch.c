@@ -14,7 +14,7 @@
 
 enum { LONG_BLOCK_BYTES = 256 << 10 };
 
-static _Thread_local struct read_watch *watch; /* NULL: no watched read is under way */
+static thread_local struct read_watch *watch; /* NULL: no watched read is under way */
 
 struct read_watch *read_watch_set(struct read_watch *w)
 {
@@ -26,7 +26,7 @@ struct read_watch *read_watch_set(struct read_watch *w)
 
 void store_announce_long_reads(void *context, void (*announce)(void *context, size_t bytes))
 {
-    static _Thread_local struct read_watch point_reads;
+    static thread_local struct read_watch point_reads;
 
     point_reads = (struct read_watch){.is_for_point_reads = true, .announce = announce, .context = context};
     watch = announce != NULL ? &point_reads : NULL;

@@ -55,9 +55,9 @@ struct gather {
     struct block blocks[GATHER_BLOCKS_MAX];
 };
 
-static _Thread_local bool near_only;
-static _Thread_local struct gather *gathering; /* NULL: this thread does not */
-static _Thread_local unsigned rounds;          /* of gathered reads */
+static thread_local bool near_only;
+static thread_local struct gather *gathering; /* NULL: this thread does not */
+static thread_local unsigned rounds;          /* of gathered reads */
 static atomic_uint direct_files, direct_files_max;
 static atomic_uint_fast64_t next_id;
 

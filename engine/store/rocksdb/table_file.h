@@ -4,7 +4,6 @@
 #ifndef CAIRN_ENGINE_STORE_ROCKSDB_TABLE_FILE_H
 #define CAIRN_ENGINE_STORE_ROCKSDB_TABLE_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

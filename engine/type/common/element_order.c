@@ -10,7 +10,7 @@
 #define SIGN_BIT (UINT64_C(1) << 63)
 
 enum { POSITION_BITS = 12 };
-_Static_assert(INSERTION_CELLS_MAX < 1 << POSITION_BITS, "a position shares its key with a time");
+static_assert(INSERTION_CELLS_MAX < 1 << POSITION_BITS, "a position shares its key with a time");
 
 #define NEVER_MS (UINT64_MAX >> POSITION_BITS)
 

@@ -17,7 +17,7 @@ enum {
     RUN_BYTES_MAX = 2048,
     VALUE_HEAD_BYTES = sizeof(struct list_big),
 };
-_Static_assert(sizeof(struct list_big) == 40, "on disk");
+static_assert(sizeof(struct list_big) == 40, "on disk");
 
 /* Stores the head of the value, after a change of runs or rows (those have told the transaction themselves). */
 static inline void save(struct txn *t, struct obj *o, const struct list_big *b)

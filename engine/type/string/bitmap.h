@@ -11,7 +11,6 @@
 #include "engine/set/object/obj.h"
 #include "engine/set/txn/txn.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Bits beyond the end are 0. */

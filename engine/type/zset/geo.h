@@ -8,7 +8,6 @@
 #ifndef CAIRN_ENGINE_TYPE_ZSET_GEO_H
 #define CAIRN_ENGINE_TYPE_ZSET_GEO_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define GEO_LONGITUDE_MAX 180.0

@@ -208,7 +208,7 @@ static const struct filter_row {
     {"FLAGS", NULL, flags_fit, false},
     {"CAPA", read_capa, capa_fits, false},
 };
-_Static_assert(sizeof rows / sizeof rows[0] <= CLIENT_FILTERS, "a condition for each row");
+static_assert(sizeof rows / sizeof rows[0] <= CLIENT_FILTERS, "a condition for each row");
 enum { ROWS = sizeof rows / sizeof rows[0] };
 
 /* The condition that a word names; NULL: none. */

@@ -4,7 +4,6 @@
 #ifndef CAIRN_SERVER_CMD_COLLECTION_CMD_ZSET_H
 #define CAIRN_SERVER_CMD_COLLECTION_CMD_ZSET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

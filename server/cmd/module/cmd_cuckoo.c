@@ -28,7 +28,7 @@ static struct cuckoo_shape shape_of(const struct dialect *defaults)
 /* A command from a master or from a log has passed the limit that applied to it then. */
 static enum err check_expansions(struct call *c, uint64_t layers)
 {
-    static _Thread_local size_t option = SIZE_MAX;
+    static thread_local size_t option = SIZE_MAX;
 
     if (option == SIZE_MAX)
         option = option_find(SLICE_LITERAL("cf-max-expansions"));

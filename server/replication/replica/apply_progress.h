@@ -10,8 +10,6 @@
 #ifndef CAIRN_SERVER_REPLICATION_REPLICA_APPLY_PROGRESS_H
 #define CAIRN_SERVER_REPLICATION_REPLICA_APPLY_PROGRESS_H
 
-#include <stdbool.h>
-
 #include "base/types.h"
 
 enum { APPLY_CREDIT_MAX_MS = 30000 };

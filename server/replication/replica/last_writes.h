@@ -10,8 +10,6 @@
 #ifndef CAIRN_SERVER_REPLICATION_REPLICA_LAST_WRITES_H
 #define CAIRN_SERVER_REPLICATION_REPLICA_LAST_WRITES_H
 
-#include <stdbool.h>
-
 #include "base/types.h"
 
 struct stream_end {

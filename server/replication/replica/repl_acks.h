@@ -6,8 +6,6 @@
 #ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPL_ACKS_H
 #define CAIRN_SERVER_REPLICATION_REPLICA_REPL_ACKS_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 
 struct repl_acks;

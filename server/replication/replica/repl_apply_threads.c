@@ -102,8 +102,8 @@ struct lane {
     size_t done;     /* of `count`: the lane's until `executed`, then the link thread's */
     size_t appended; /* Link thread only */
 
-    _Alignas(64) struct progress given; /* link thread to lane */
-    _Alignas(64) struct progress executed, landed; /* lane to link thread */
+    alignas(64) struct progress given; /* link thread to lane */
+    alignas(64) struct progress executed, landed; /* lane to link thread */
 };
 
 struct repl_lanes {
@@ -118,10 +118,10 @@ struct repl_lanes {
     struct txn_options options;
     uint64_t slot_bits[SLOT_WORDS]; /* zero between waves */
     slot_t slots[WAVE_COMMANDS_MAX];
-    _Alignas(64) atomic_size_t loading;    /* lanes that are not ready yet */
+    alignas(64) atomic_size_t loading;    /* lanes that are not ready yet */
     size_t ready;                          /* of the wave's commands: the last of those lanes writes it before `loaded` */
     struct progress loaded;                /* that lane to the others */
-    _Alignas(64) struct progress appended; /* link thread to all lanes */
+    alignas(64) struct progress appended; /* link thread to all lanes */
     struct lane lanes[];
 };
 

@@ -8,7 +8,6 @@
 #ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPL_APPLY_THREADS_H
 #define CAIRN_SERVER_REPLICATION_REPLICA_REPL_APPLY_THREADS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/types.h"

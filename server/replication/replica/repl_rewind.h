@@ -8,8 +8,6 @@
 #ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPL_REWIND_H
 #define CAIRN_SERVER_REPLICATION_REPLICA_REPL_REWIND_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/types.h"

@@ -9,8 +9,6 @@
 #ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPLICA_LAG_H
 #define CAIRN_SERVER_REPLICATION_REPLICA_REPLICA_LAG_H
 
-#include <stdbool.h>
-
 #include "base/types.h"
 
 enum { REPLICA_LAG_MAX_MS = 4000 }; /* a planned failover waits five seconds for its replica */

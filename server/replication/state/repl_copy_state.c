@@ -18,7 +18,7 @@
 #include "server/replication/state/slot_imports.h"
 
 enum { REPL_SOURCE_MAX = REPL_HOST_MAX + 8 }; /* host:port, or a node id */
-_Static_assert((int)REPL_SOURCE_MAX <= (int)CONTROL_TEXT_MAX, "the control file holds the name of any master");
+static_assert((int)REPL_SOURCE_MAX <= (int)CONTROL_TEXT_MAX, "the control file holds the name of any master");
 
 struct repl_copy {
     /* Under link.lock */

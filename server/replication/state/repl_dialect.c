@@ -20,7 +20,7 @@
 #include "server/run/call.h"
 #include "server/run/resp_scan.h"
 
-_Static_assert((int)DIALECT_SPAN_BYTES_MAX <= (int)CONTROL_DIALECT_MAX, "the control file holds any span");
+static_assert((int)DIALECT_SPAN_BYTES_MAX <= (int)CONTROL_DIALECT_MAX, "the control file holds any span");
 
 enum { REPLY_BYTES_MAX = 1 << 20, INQUIRY_TIMEOUT_MS = 1000 };
 

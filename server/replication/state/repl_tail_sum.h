@@ -11,8 +11,6 @@
 #include "base/err.h"
 #include "server/replication/wire/repl_text.h"
 
-#include <stdbool.h>
-
 struct wal;
 
 enum { REPL_TAIL_BYTES = 4096 }; /* at most that much is summed */

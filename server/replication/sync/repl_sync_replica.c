@@ -338,7 +338,7 @@ static msec_t lease_left_ms(const struct repl_sync *s, int64_t now_us)
 
 void repl_sync_report(struct repl *r, struct cluster_replication *out)
 {
-    static _Thread_local char holder[SYNC_ID_SIZE + 1]; /* the report borrows it */
+    static thread_local char holder[SYNC_ID_SIZE + 1]; /* the report borrows it */
     struct repl_sync *s = r->sync;
     int64_t now_us = commit_gate_now_us();
 

@@ -17,7 +17,7 @@ struct row { /* little endian */
     uint64_t offset, sum, row_sum;
 };
 
-_Static_assert(BOOT_AT == ID_AT + COPY_ID_BYTES && HEAD_BYTES == BOOT_AT + VFS_BOOT_MAX && sizeof(struct row) == 32,
+static_assert(BOOT_AT == ID_AT + COPY_ID_BYTES && HEAD_BYTES == BOOT_AT + VFS_BOOT_MAX && sizeof(struct row) == 32,
                "the drawing in the header");
 
 static const char magic[MAGIC_BYTES + 1] = "CNnote1\n";

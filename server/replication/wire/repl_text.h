@@ -6,8 +6,6 @@
 #ifndef CAIRN_SERVER_REPLICATION_WIRE_REPL_TEXT_H
 #define CAIRN_SERVER_REPLICATION_WIRE_REPL_TEXT_H
 
-#include <stdbool.h>
-
 #include "base/slice.h"
 #include "base/types.h"
 #include "cluster/model/syncset.h"

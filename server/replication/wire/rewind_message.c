@@ -15,7 +15,7 @@ struct head {
     uint8_t size_check, kind;
     uint16_t db;
 };
-_Static_assert(sizeof(struct head) == REWIND_HEAD_BYTES, "the head is as drawn");
+static_assert(sizeof(struct head) == REWIND_HEAD_BYTES, "the head is as drawn");
 
 static const struct shape {
     size_t numbers;

@@ -230,8 +230,8 @@ bool vm_is_result_used(lua_State *lua)
 
 #ifdef CAIRN_WRAP_LONGJMP
 /* Lua raises errors with __longjmp_chk. The thread sanitizer of gcc 12 does not see that one, and its record of the stack overflows. */
-_Noreturn void plain_longjmp(void *place, int value) __asm__("longjmp");
-_Noreturn void __wrap___longjmp_chk(void *place, int value);
+[[noreturn]] void plain_longjmp(void *place, int value) __asm__("longjmp");
+[[noreturn]] void __wrap___longjmp_chk(void *place, int value);
 
 void __wrap___longjmp_chk(void *place, int value)
 {

@@ -5,7 +5,6 @@
 #define CAIRN_SERVER_SCRIPT_VM_VM_H
 
 #include <lua.h>
-#include <stdbool.h>
 
 #include "base/slice.h"
 #include "server/script/vm/core/state.h"

@@ -4,8 +4,6 @@
 #ifndef CAIRN_TESTS_SIM_REGIONS_TURMOIL_H
 #define CAIRN_TESTS_SIM_REGIONS_TURMOIL_H
 
-#include <stdbool.h>
-
 #include "base/types.h"
 
 struct scene;

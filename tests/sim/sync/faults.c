@@ -277,7 +277,7 @@ static const struct fault {
     {switch_mode, 12, true},
 };
 enum { KINDS = sizeof kinds / sizeof *kinds };
-_Static_assert((int)KINDS <= (int)FAULT_KINDS_MAX, "a weight for each kind");
+static_assert((int)KINDS <= (int)FAULT_KINDS_MAX, "a weight for each kind");
 
 void faults_draw(struct scene *scene, bool new_masters)
 {

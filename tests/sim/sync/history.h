@@ -10,7 +10,6 @@
 
 #include "plants.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct sync_options {

@@ -7,7 +7,6 @@
 #ifndef CAIRN_TESTS_SIM_SYNC_JOURNAL_H
 #define CAIRN_TESTS_SIM_SYNC_JOURNAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

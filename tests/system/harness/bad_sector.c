@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +24,7 @@ static struct {
     _Atomic int64_t bad_block;  /* its descriptor and offset; 0: none */
     _Atomic int64_t period;     /* one of so many reads fails; 0: none */
     _Atomic int64_t reads;      /* that were counted for the period */
-} * state;
+} *state;
 
 __attribute__((constructor)) static void map_state(void)
 {

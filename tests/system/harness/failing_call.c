@@ -14,7 +14,6 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,7 +73,7 @@ static bool fd_fails(const char *call, int fd)
 }
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): the arguments are types and lists of parameters */
-#define REAL(name) ((__typeof__(name) *)dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(name) *)dlsym(RTLD_NEXT, #name))
 #define WRAP(type, name, parameters, arguments, fails, subject, failure)                                                                   \
     type name parameters                                                                                                                   \
     {                                                                                                                                      \

@@ -6,8 +6,6 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
-#include <stdbool.h>
-
 enum { DEPTH_MAX = 32, DIGITS_MAX = 18, HEADER_BYTES_MAX = 32 };
 
 /* ---- Parsing. These functions return NULL without an exception for what they leave to resp.py. ---- */

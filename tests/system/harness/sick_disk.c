@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +24,7 @@ static struct state {
     _Atomic int32_t delay_ms[KINDS]; /* a negative number is an errno */
     _Atomic int32_t free_mb;         /* negative: what the file system says */
     char prefix[512];
-} * state;
+} *state;
 static bool is_steady;
 
 __attribute__((constructor)) static void map_state(void)
@@ -91,7 +90,7 @@ static void *next(void *_Atomic *known, const char *name)
 
 #define FORWARD(name, kind, affects, file, ...)                                                                                            \
     static void *_Atomic original;                                                                                                         \
-    const ssize_t result = affects(kind, file) && !endure(kind) ? -1 : ((__typeof__(name) *)next(&original, #name))(__VA_ARGS__)
+    const ssize_t result = affects(kind, file) && !endure(kind) ? -1 : ((typeof(name) *)next(&original, #name))(__VA_ARGS__)
 
 static int pretend_sync(int fd)
 {
@@ -135,7 +134,7 @@ int posix_fadvise(int fd, off_t offset, off_t len, int advise)
 {
     static void *_Atomic original;
 
-    return is_steady ? 0 : ((__typeof__(posix_fadvise) *)next(&original, "posix_fadvise"))(fd, offset, len, advise);
+    return is_steady ? 0 : ((typeof(posix_fadvise) *)next(&original, "posix_fadvise"))(fd, offset, len, advise);
 }
 
 int fflush(FILE *stream)
@@ -178,7 +177,7 @@ ssize_t preadv2(int fp, const struct iovec *iovec, int count, off_t offset, int 
         if ((flags & RWF_NOWAIT) != 0 || !endure(KIND_READ))
             return -1;
     }
-    return ((__typeof__(preadv2) *)next(&original, "preadv2"))(fp, iovec, count, offset, flags);
+    return ((typeof(preadv2) *)next(&original, "preadv2"))(fp, iovec, count, offset, flags);
 }
 
 static int with_free_space(ssize_t result, struct statvfs *disk)

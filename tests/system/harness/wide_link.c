@@ -7,7 +7,6 @@
  * A rate of 0 means no limit. A packet is lost when it would arrive, so a cut also loses what is on its way. The program ends with its input.
  */
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -221,9 +221,9 @@ static void end_wait(struct state *s, unsigned i)
         s->notes[i][k].seen = ABSENT;
         if (s->notes[k][i].id == PRESENT)
             s->notes[k][i].id = OLD;
-        s->pending[k].partners &= (uint8_t) ~(1u << i);
+        s->pending[k].partners &= (uint8_t)~(1u << i);
         for (unsigned about = 0; about < NODES; about++)
-            s->notes[k][about].partners &= (uint8_t) ~(1u << i);
+            s->notes[k][about].partners &= (uint8_t)~(1u << i);
     }
 }
 

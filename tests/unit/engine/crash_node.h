@@ -39,7 +39,7 @@ struct crash_node_options {
         if (!(x))                           \
             crash_trouble(__LINE__);        \
     } while (0)
-void crash_trouble(int line) __attribute__((noreturn));
+[[noreturn]] void crash_trouble(int line);
 
 /* Opens the folder's log and store, and redoes what the store lacks. */
 void crash_node_open(struct crash_node *n, const char *dir, const struct crash_node_options *options);

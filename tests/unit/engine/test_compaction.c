@@ -19,7 +19,7 @@ static char dir[64];
 static struct store *store;
 static struct buf key;
 static atomic_uint files_deleted;
-static _Thread_local unsigned files_deleted_here;
+static thread_local unsigned files_deleted_here;
 
 /* Stands in for the C library's function, also in RocksDB, and counts the sorted files. */
 int unlink(const char *name)

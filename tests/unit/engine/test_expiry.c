@@ -17,7 +17,7 @@ enum { KEYS = 3 * HINTS_MAX, VALUE_BYTES = 5000 /* a block each */ };
 static struct harness *h;
 
 /* Of the test's thread. */
-static _Thread_local struct {
+static thread_local struct {
     bool page_cache_empty;
     unsigned reads;           /* that gave bytes */
     unsigned started;         /* refused by the page cache */

@@ -7,8 +7,6 @@
 #include "base/types.h"
 #include "persistence/timeline/until.h"
 
-#include <stdbool.h>
-
 #define MOMENT_EXAMPLES "'2026-12-31 23:59:59' (UTC), '2026-12-31T23:59:59+02:00', '2026-12-31', a backup's name, now, '10 minutes ago'"
 
 enum { MOMENT_TEXT_MAX = 48 };

@@ -7,7 +7,6 @@
 
 #include "base/rate_limit.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct progress {

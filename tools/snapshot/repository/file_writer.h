@@ -10,8 +10,6 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-#include <stdbool.h>
-
 struct file_writer;
 
 /* fd: an empty file; it and path, which is for messages, are borrowed. cached: the file will be read soon, so use the page cache. */

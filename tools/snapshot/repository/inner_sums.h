@@ -9,8 +9,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
-
 /* path: the file's path in a data folder, as the manifest has it. */
 bool inner_sums_exist(const char *path);
 

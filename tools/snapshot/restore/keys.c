@@ -14,7 +14,7 @@
 
 enum { BATCH = 64, BATCH_BYTES = 4 << 20 };
 
-_Static_assert(BATCH <= (int)TARGET_BATCH_MAX, "a batch is sent as one");
+static_assert(BATCH <= (int)TARGET_BATCH_MAX, "a batch is sent as one");
 
 /* The values of keys[0 .. count - 1], which goes on with those that are still there. */
 static enum err batch_copy(const struct keys_copy *c, const struct answer *names, size_t count)

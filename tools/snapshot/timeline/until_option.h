@@ -8,9 +8,7 @@
 #include "tools/snapshot/common/moment.h"
 
 #define UNTIL_BEFORE_ROW(text)                                                                                                             \
-    {                                                                                                                                      \
-        "--before", NULL, OPTION_TEXT, text, "ENTRY", "like --until, but stop just before this entry of \"log\", or before this time"      \
-    }
+    {"--before", NULL, OPTION_TEXT, text, "ENTRY", "like --until, but stop just before this entry of \"log\", or before this time"}
 
 /* If --before was given, makes *until_text stand for it. Both together are an error. */
 enum err until_merge(const char **until_text, const char *before_text) WARN_UNUSED;

@@ -3,7 +3,7 @@
  */
 #include "server/script/vm/core/state.h"
 
-_Thread_local lua_State *volatile vm_running;
+thread_local lua_State *volatile vm_running;
 
 void vm_wrap(lua_State *lua, const char *name, lua_CFunction wrapper)
 {

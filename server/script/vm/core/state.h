@@ -6,7 +6,6 @@
 
 #include <lauxlib.h>
 #include <lua.h>
-#include <stdbool.h>
 
 /* Every Lua state must be made with a pointer to one of these as the context of its allocator. It starts as all zeros. */
 struct vm {
@@ -27,7 +26,7 @@ struct vm {
 };
 
 /* This thread's script, or the coroutine that it has resumed. It is NULL between scripts. A signal handler may read it. */
-extern _Thread_local lua_State *volatile vm_running;
+extern thread_local lua_State *volatile vm_running;
 
 static inline struct vm *vm_of(lua_State *lua)
 {

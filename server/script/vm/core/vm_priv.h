@@ -7,10 +7,9 @@
 #define CAIRN_SERVER_SCRIPT_VM_CORE_VM_PRIV_H
 
 #include <lua.h>
-#include <stdbool.h>
 #include <stdint.h>
 
-_Static_assert(LUA_VERSION_NUM == 501, "the structures below are those of Lua 5.1");
+static_assert(LUA_VERSION_NUM == 501, "the structures below are those of Lua 5.1");
 
 /* The collector does not use the highest bit of `marks`. */
 enum {
@@ -186,9 +185,9 @@ int luaD_poscall(lua_State *lua, struct value *first_result);
 int luaD_rawrunprotected(lua_State *lua, protected_function *function, void *context);
 void luaD_reallocCI(lua_State *lua, int frame_count);
 void luaD_seterrorobj(lua_State *lua, int status, struct value *place);
-_Noreturn void luaD_throw(lua_State *lua, int status);
+[[noreturn]] void luaD_throw(lua_State *lua, int status);
 struct closure *luaF_newCclosure(lua_State *lua, int upvalue_count, void *environment);
-_Noreturn void luaG_runerror(lua_State *lua, const char *format, ...);
+[[noreturn]] void luaG_runerror(lua_State *lua, const char *format, ...);
 const struct value *luaH_get(const struct object *table, const struct value *key);
 struct object *luaH_new(lua_State *lua, int array_size, int node_count);
 int luaH_next(lua_State *lua, struct object *table, struct value pair[2]);

@@ -9,7 +9,6 @@
 #define CAIRN_SERVER_SCRIPT_VM_LEGACY_CDATA_H
 
 #include <lua.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The name of a literal: this prefix, its kind as a digit, its bits as 16 hexadecimal digits, and anything that makes it unique. */

@@ -5,7 +5,6 @@
 #define CAIRN_SERVER_SCRIPT_VM_LEGACY_CONTINUATION_H
 
 #include <lua.h>
-#include <stdbool.h>
 
 /* The part of a C function that follows its call of lua_call or lua_pcall. All of its state must be on Lua's stack. */
 struct continuation {

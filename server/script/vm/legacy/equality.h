@@ -5,7 +5,6 @@
 #define CAIRN_SERVER_SCRIPT_VM_LEGACY_EQUALITY_H
 
 #include <lua.h>
-#include <stdbool.h>
 
 /*
  * Changes the comparisons in the function on top of the stack, which has not run yet, and in the functions inside it. Returns 0, or
