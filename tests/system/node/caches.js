@@ -34,7 +34,8 @@ async function nodeRedis(writer) {
 }
 
 async function ioredis(writer) {
-  const client = new Redis(port), listener = new Redis(port), cache = new Map();
+  // ioredis ignores the invalidations of RESP3, which are not messages of a channel.
+  const client = new Redis(port, {protocol: 2}), listener = new Redis(port, {protocol: 2}), cache = new Map();
   await listener.subscribe('__redis__:invalidate');
   listener.on('message', (channel, keys) => (keys === null ? cache.clear() : [].concat(keys).forEach((key) => cache.delete(String(key)))));
   await client.client('TRACKING', 'ON', 'REDIRECT', (await writer.client('LIST')).split('\n')

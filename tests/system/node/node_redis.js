@@ -25,13 +25,14 @@ async function use(RESP) {
   same(await cluster.zRangeWithScores('{a}z', 0, -1), [{value: 'one', score: 1.5}, {value: 'two', score: 2}], 'sorted set');
   same(await cluster.multi().set('{a}x', '1').incr('{a}x').exec(), ['OK', 2], 'MULTI');
   same(await cluster.mGet(['user:7']), ['name-7'], 'MGET');
+  same(await cluster.mGet(['user:1', 'user:2', 'user:3']), ['name-1', 'name-2', 'name-3'], 'MGET, which the client splits by slot');
   let refused = '';
   try {
-    await cluster.mGet(['a', 'b', 'c']);
+    await cluster.sUnion(['a', 'b', 'c']);
   } catch (e) {
     refused = e.message;
   }
-  if (!refused.includes('CROSSSLOT')) throw new Error(`MGET over slots: ${refused}`);
+  if (!refused.includes('CROSSSLOT')) throw new Error(`SUNION over slots: ${refused}`);
   let keys = 0;
   for (const master of cluster.masters) {
     const node = await cluster.nodeClient(master);

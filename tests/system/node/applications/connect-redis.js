@@ -2,7 +2,8 @@
 'use strict';
 const http = require('http');
 const session = require('express-session');
-const {RedisStore} = require('connect-redis');
+// The package exports only for `import`, which ignores NODE_PATH.
+const {RedisStore} = require(`${process.env.NODE_PATH}/connect-redis/dist/connect-redis.js`);
 
 module.exports = async ({nodeRedis, port, assert, until}) => {
   const client = await nodeRedis({RESP: 3}), here = port();
