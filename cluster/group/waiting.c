@@ -192,6 +192,10 @@ static void explain_mistake(const struct cluster *c, const struct contact *k, st
                           is_awaited(c, k) ? "" : " Until they match, a promotion of the standby does not stop this region.");
     else if (has_joined && !group_includes(c, &k->hello) && mismatch.kind != OBSTACLE_NAME)
         buf_append_format(out, "%s is in group-nodes, but it belongs to another group with the same name.", NAME(&k->address));
+    else if (has_joined && !node_is_standby(c->myself) && removal_is_member(c, k->id) && removal_has_standby(c) &&
+             strcmp(k->region, c->myself->region) == 0 && sync_region_is_ahead(c, &k->hello.record))
+        buf_append_format(out, "%s has missed the removal of a promoted region, and has followed it. Stop it, and empty its directory.",
+                          NAME(&k->address));
     else if (has_joined && (removal_has(c, k->id) || removal_has_standby(c)) && sync_region_is_ahead(c, &k->hello.record))
         buf_append_format(out,
                           "%s is in group-nodes, but it was removed and has been promoted. Decide which region has the clients' data, "
@@ -252,6 +256,10 @@ static void explain_group(const struct cluster *c, struct buf *out)
     }
     if (membership_has_ended(c, c->myself)) {
         buf_append_str(out, "This node is not in group-nodes, and has been removed from the group. It can be stopped.");
+        return;
+    }
+    if (c->region->is_disowned) {
+        buf_append_str(out, REGION_DISOWNED_TEXT);
         return;
     }
     if (region_awaits_list(c)) {

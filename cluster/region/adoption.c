@@ -337,6 +337,24 @@ static bool has_authority(struct cluster *c, const char *sender, struct authors 
     return false;
 }
 
+/* Rule R6. A node that does not serve may be the outdated one itself, so it says nothing. */
+static void tell_of_refusal(struct cluster *c, const char *sender)
+{
+    const struct node *n = node_find(c, sender);
+
+    if (c->ok && !node_is_standby(c->myself) && removal_is_member(c, sender) && !node_is_standby(n))
+        message_send_region(c, n->out, REGION_MESSAGE_REFUSAL, SLICE_LITERAL(""));
+}
+
+void adoption_on_refusal(struct cluster *c, const struct node *sender, const struct codec_header *h)
+{
+    if (c->region->is_disowned || !node_is_standby(c->myself) || h->generation == 0 || h->generation >= c->generation ||
+        strcmp(h->region, c->myself->region) != 0)
+        return;
+    c->region->is_disowned = c->state_due = true;
+    action_log(c, LOG_WARNING, "Node %.40s is still serving. " REGION_DISOWNED_TEXT, sender->id);
+}
+
 static bool trusts_activation(struct cluster *c, const char *sender, const struct activation *a)
 {
     struct authors authors = {0};
@@ -347,7 +365,10 @@ static bool trusts_activation(struct cluster *c, const char *sender, const struc
     for (size_t i = 0; i < a->shard_count; i++)
         if (strcmp(a->shards[i].master, c->myself->id) != 0 || node_find(c, sender) != NULL) /* this node may have been reset since */
             count_author(c, a->shards[i].master, &authors);
-    return has_authority(c, sender, authors, node_find(c, sender) != NULL);
+    if (has_authority(c, sender, authors, node_find(c, sender) != NULL))
+        return true;
+    tell_of_refusal(c, sender);
+    return false;
 }
 
 bool adoption_trusts_record(struct cluster *c, const char *sender, const struct sync_record *record)

@@ -14,6 +14,7 @@ enum region_message_kind {
     REGION_MESSAGE_HOLDINGS = 2,
     REGION_MESSAGE_PROMOTION = 3,
     REGION_MESSAGE_REMOVALS = 4,
+    REGION_MESSAGE_REFUSAL = 5,
 };
 
 /* See removal.c. */
@@ -59,6 +60,7 @@ struct region_state {
     msec_t warned_at;              /* of the last activation that was refused */
     struct buf deferred;           /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
+    bool is_disowned;         /* this node has adopted a promotion, but the rest of its region refuses it and still serves */
     bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
     bool standby_is_dormant;  /* and that standby has fallen silent */
     enum standby_fate standby_fate;
@@ -66,6 +68,10 @@ struct region_state {
 
     struct promotion_state *promotion; /* owned */
 };
+
+#define REGION_DISOWNED_TEXT                                                                                                               \
+    "This node has followed a promotion of nodes that its own region has removed, and serves nothing. Stop it, empty its directory, and "  \
+    "add it again. If the promoted region has the clients' data, stop the other nodes of this region instead, and restart this one."
 
 /* The name of the active region; "" in generation 0. */
 static inline const char *region_active(const struct cluster *c)
@@ -78,10 +84,10 @@ static inline bool region_awaits_list(const struct cluster *c)
     return c->region->standby_fate == STANDBY_PROMOTED;
 }
 
-/* Whether this node has heard of a promotion that it has neither adopted nor rejected. It serves nothing meanwhile. */
+/* Whether this node cannot tell which region is active. It serves nothing meanwhile. */
 static inline bool region_is_undecided(const struct cluster *c)
 {
-    return c->region->deferred.size > 0 || region_awaits_list(c);
+    return c->region->deferred.size > 0 || region_awaits_list(c) || c->region->is_disowned;
 }
 
 static inline bool region_has_bug(const struct cluster *c, unsigned bug)

@@ -133,6 +133,8 @@ void region_on_message(struct cluster *c, struct node *sender, const struct link
         holder_on_message(c, sender, l->id, message->bytes);
     if (message->kind == REGION_MESSAGE_REMOVALS && region_accepts(c, h))
         removal_on_message(c, sender, message->bytes);
+    if (message->kind == REGION_MESSAGE_REFUSAL)
+        adoption_on_refusal(c, sender, h);
     if (message->kind == REGION_MESSAGE_PROMOTION)
         promotion_on_message(c, sender, l, message->bytes);
 }
@@ -143,6 +145,7 @@ void region_on_generation(struct cluster *c)
     holder_on_generation(c);
     removal_on_generation(c);
     c->region->move_at = 0;
+    c->region->is_disowned = false;
 }
 
 /* ---- The step ---- */
