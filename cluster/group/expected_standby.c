@@ -8,6 +8,7 @@
  * (2) It ends when CONFIG SET has given this node a list without a standby, a majority answers, and none of those nodes reports one.
  * (3) A node with such a request reports none. Otherwise two nodes would keep each other's expectation alive.
  * (4) The request is then spent, so it does not remove a standby of which this node hears later.
+ * (5) The removal enters the shared list of removals. Until a standby is added, it overrules the nodes that have missed it.
  */
 #include "cluster/group/expected_standby.h"
 
@@ -66,7 +67,7 @@ static const char *decide(const struct cluster *c, const struct evidence *e)
         return NULL;
     if (e->listed != NULL)
         return e->listed;
-    if (is_removed)
+    if (is_removed || (removal_is_confirmed(c) && e->unlisted == NULL))
         return NULL;
     if (e->unlisted != NULL && !before->exists && c->config.group.live_sets == 0) /* nodes.conf is from an older version */
         return e->unlisted;
@@ -85,8 +86,12 @@ void expected_standby_review(struct cluster *c)
         now.has_unknown_node = e.has_unknown_node;
     }
     now.spent_sets = now.exists && !now.is_listed ? before->spent_sets : c->config.group.live_sets;
-    if (before->exists && !now.exists && c->generation > 0 && !node_is_standby(c->myself))
+    if (before->exists && !now.exists && c->generation > 0 && !node_is_standby(c->myself) && !removal_is_confirmed(c)) {
         removal_note_any_standby(c);
+        removal_set_confirmed(c, true);
+    }
+    if (now.is_listed && !before->is_listed && has_request(c))
+        removal_set_confirmed(c, false);
     if (now.exists != before->exists || strcmp(now.name, before->name) != 0)
         cluster_changed_durable(c);
     *before = now;

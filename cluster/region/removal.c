@@ -16,6 +16,7 @@
 #define PREFIX "removed-"
 #define WHOLE_STANDBY "ffffffffffffffffffffffffffffffffffffffff" /* in place of an ID */
 #define ANY_STANDBY "eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee"   /* likewise */
+#define ON_REQUEST "dddddddddddddddddddddddddddddddddddddddd"    /* likewise */
 
 /* ---- The list, which is sorted by ID ---- */
 
@@ -130,6 +131,17 @@ bool removal_has_any_standby(const struct cluster *c)
     return c->region->may_have_removed_standby || removal_has(c, ANY_STANDBY);
 }
 
+void removal_set_confirmed(struct cluster *c, bool is_confirmed)
+{
+    if (is_confirmed || removal_is_confirmed(c))
+        set_removed(c, ON_REQUEST, is_confirmed);
+}
+
+bool removal_is_confirmed(const struct cluster *c)
+{
+    return removal_has(c, ON_REQUEST);
+}
+
 bool removal_is_member(const struct cluster *c, const char *id)
 {
     return node_find(c, id) != NULL && !removal_has(c, id);
@@ -151,6 +163,8 @@ void removal_on_heard(struct cluster *c, const struct node *n)
         set_removed(c, n->id, false);
     if (removal_has_standby(c) && node_is_standby(n) && was_added_again(c, n))
         set_removed(c, WHOLE_STANDBY, false);
+    if (node_is_standby(n) && was_added_again(c, n))
+        removal_set_confirmed(c, false);
 }
 
 /* What the old region has decided on its own is void. It gets the list of the active region instead. */

@@ -27,6 +27,10 @@ bool removal_has_standby(const struct cluster *c);
 void removal_note_any_standby(struct cluster *c);
 bool removal_has_any_standby(const struct cluster *c);
 
+/* Whether a group has removed its standby on request, and has not been given or heard another one since. */
+void removal_set_confirmed(struct cluster *c, bool is_confirmed);
+bool removal_is_confirmed(const struct cluster *c);
+
 bool removal_has(const struct cluster *c, const char *id);
 
 /* Whether the node is in the table and has not been removed. */
