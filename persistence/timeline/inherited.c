@@ -104,6 +104,43 @@ static enum err forks_read(struct catalog *c, const struct catalog_run *r)
     return OK;
 }
 
+/* ---- Generations ---- */
+
+struct generation_search {
+    struct catalog_history *history;
+    msec_t first_ms;
+};
+
+static bool look_for_generation(void *context, const struct frame *f)
+{
+    struct generation_search *s = context;
+    struct frame_walk walk = frame_walk_begin(f);
+    struct journal_effect effect;
+    uint64_t number;
+
+    if (s->first_ms == 0)
+        s->first_ms = f->head.time_ms;
+    while (frame_walk_next(&walk, &effect))
+        if (journal_kind_of(&effect) == JOURNAL_MARK && inherited_parse_holdings(walk.text, &number, &(struct slice){0}) &&
+            number == s->history->generation.number) {
+            generations_note(s->history, (struct archive_generation){.number = number, .since_ms = f->head.time_ms});
+            return false;
+        }
+    return f->head.time_ms < s->first_ms + 2 * MARKS_APART_MS_MAX;
+}
+
+/* Notes that were written after a restart date the generation from that start, although the run may begin with older frames of it. */
+static enum err generation_read(struct catalog *c, const struct catalog_run *r)
+{
+    struct catalog_history *h = &c->histories[r->history];
+    const bool may_be_older =
+        h->first_frame_ms != 0 ? h->first_frame_ms + MARKS_APART_MS_MAX < h->generation.since_ms : r->first == r->run.begun;
+
+    if (h->generation.number <= 1 || !may_be_older)
+        return OK;
+    return catalog_frames(c, r, h->fork > r->first ? h->fork : r->first, look_for_generation, &(struct generation_search){.history = h});
+}
+
 /* ---- Moves ---- */
 
 struct move_search {
@@ -228,6 +265,8 @@ enum err inherited_read(struct catalog *c)
 {
     for (size_t i = 0; i < c->run_count; i++) {
         TRY(forks_read(c, &c->runs[i]));
+        if (generation_read(c, &c->runs[i]) == ERR_IO)
+            return ERR_IO;
         if (c->runs[i].notes.changes.count > 0 && !c->options.outline)
             TRY(moves_read(c, &c->runs[i]));
     }
