@@ -344,6 +344,16 @@ static void split_by_node_id(struct grouping *g, const size_t *order, size_t at)
     }
 }
 
+/* Each discarded promotion is an owner of its own, because one may have been a test and another not. */
+static bool begins_other_promotion(const struct catalog *c, size_t earlier, const struct catalog_history *young)
+{
+    const size_t ancestor = catalog_seen_ancestor(c, young);
+
+    if (!young->discarded)
+        return false;
+    return ancestor != CATALOG_NONE ? !c->histories[ancestor].discarded : is_of_other_generation(&c->histories[earlier], young);
+}
+
 static void join_successors(struct grouping *g, const size_t *order, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -360,7 +370,7 @@ static void join_successors(struct grouping *g, const size_t *order, size_t coun
         if (before == CATALOG_NONE || group_of(g, before) == group_of(g, order[i]))
             continue;
         is_certain = has_left_cluster(young) || is_cluster_failover(g->c, before, young);
-        if (!is_certain && ran_side_by_side(g, before, order[i])) {
+        if (!is_certain && (begins_other_promotion(g->c, before, young) || ran_side_by_side(g, before, order[i]))) {
             g->beside[order[i]] = before;
         } else {
             join(g, order[i], before);
