@@ -34,8 +34,8 @@ static bool shows_owner(const struct listing *l, size_t owner)
 
     if (l->only != CATALOG_NONE)
         return owner == l->only;
-    for (size_t i = 0; i < l->c->run_count; i++)
-        any |= l->c->histories[l->c->runs[i].history].owner == owner && l->c->runs[i].run.reached > 0;
+    for (const struct catalog_run *r = l->c->runs; r != l->c->runs + l->c->run_count; r++)
+        any |= l->c->histories[r->history].owner == owner && r->run.reached > 0 && (r->notes.node[0] == '\0' || r->notes.changes.count > 0);
     return any && !l->c->owners[owner].is_redundant;
 }
 
