@@ -6,11 +6,18 @@
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
 
-/* The time of a promotion, by the later of the two regions' clocks. Its first master may be known only from a successor's log. */
-static msec_t promoted_ms(const struct catalog *c, const struct catalog_history *h)
+/* The first master of a promotion may be known only from a successor's log. */
+static const struct catalog_history *first_master(const struct catalog *c, const struct catalog_history *h)
 {
     while (h->parent != CATALOG_NONE && c->histories[h->parent].generation.number == h->generation.number)
         h = &c->histories[h->parent];
+    return h;
+}
+
+/* The time of a promotion, by the later of the two regions' clocks. */
+static msec_t promoted_ms(const struct catalog *c, const struct catalog_history *h)
+{
+    h = first_master(c, h);
     return h->generation.since_ms > h->inherited_ms ? h->generation.since_ms : h->inherited_ms;
 }
 
@@ -40,6 +47,27 @@ static bool backup_refutes(const struct catalog *c, const struct catalog_backup 
         if (!went_on_to(c, b->histories[i], b->manifest.nodes[i].position, promoted, b->settings.generation.confirmed_ms))
             return false;
     return b->damage == NULL;
+}
+
+/*
+ * A standby can also be promoted after its removal, so the times prove nothing. The log does: it has gone on from the very position at
+ * which the promoted node left it to a backup without a standby. A standby that was added later would have the backup's position too.
+ */
+static bool was_removed_before(const struct catalog *c, const struct catalog_backup *b, size_t promoted)
+{
+    const struct catalog_history *h = &c->histories[promoted], *first = first_master(c, h);
+
+    if (b->damage != NULL || !b->settings.has_removed_standby || first->parent == CATALOG_NONE)
+        return false;
+    for (size_t i = 0; i < b->manifest.count; i++) {
+        const struct catalog_history *w = &c->histories[b->histories[i]];
+        lsn_t end;
+
+        if (w->owner == h->owner && generations_differ(w, h) && catalog_descends(c, b->histories[i], first->parent, &end) &&
+            end >= first->fork && b->manifest.nodes[i].position > first->fork)
+            return true;
+    }
+    return false;
 }
 
 /*
@@ -88,7 +116,7 @@ static bool is_refuted(const struct catalog *c, size_t promoted)
     bool refuted = c->histories[promoted].generation.number == c->options.ignored_generation;
 
     for (size_t i = 0; i < c->backup_count && !refuted; i++)
-        refuted = backup_refutes(c, &c->backups[i], promoted);
+        refuted = backup_refutes(c, &c->backups[i], promoted) || was_removed_before(c, &c->backups[i], promoted);
     for (size_t i = 0; i < c->run_count && !refuted; i++)
         refuted = run_refutes(c, &c->runs[i], promoted);
     return refuted;

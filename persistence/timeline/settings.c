@@ -43,6 +43,8 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
         s->generation.since_ms = (msec_t)number;
     } else if (slice_is(name, "generation-confirmed") && num_parse_u64(value, &number) && number <= INT64_MAX) {
         s->generation.confirmed_ms = (msec_t)number;
+    } else if (slice_is(name, "standby")) {
+        s->has_removed_standby = slice_is(value, "removed");
     } else if (slice_is(name, "group-id")) {
         text_take(s->group_id, sizeof s->group_id, value);
         if (strspn(s->group_id, "0123456789abcdef") != sizeof s->group_id - 1)

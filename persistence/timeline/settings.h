@@ -17,6 +17,7 @@
  *   generation <number>        these two only in an active region
  *   generation-since <unix ms>
  *   generation-confirmed <unix ms>     if it is known: struct archive_generation
+ *   standby removed            only if the node was a master whose region had removed its standby, and had no other
  *   neighbour <host:port>      for its master and for each connected replica
  */
 #ifndef CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
@@ -32,7 +33,7 @@ enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
 /* Zeroed: the backup does not record them. */
 struct settings {
     bool known, synchronous, is_replica, is_cut_off;
-    bool is_uncommitted, ends_with_marks, has_tls_bus;
+    bool is_uncommitted, ends_with_marks, has_tls_bus, has_removed_standby;
     bool misses_peer; /* shard-agreed is 0 */
     uint64_t min_copies;
     lsn_t unchanged_since; /* if ends_with_marks */

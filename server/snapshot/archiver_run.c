@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "server/conf/config.h"
 #include "server/node/group_view.h"
+#include "server/replication/state/repl_region.h"
 #include "server/snapshot/origin.h"
 
 #include <inttypes.h>
@@ -152,6 +153,22 @@ static void generation_add(struct archiver *a)
     }
 }
 
+/*
+ * A removed standby can still be promoted, and only a later confirmation voids that. The notes of a cluster show who its members are, so
+ * it needs none. Returns whether the notes have changed, which is no news for the audit.
+ */
+static bool confirm_removal(struct archiver *a)
+{
+    const struct archive_generation generation = slot_record_generation(record_of(a));
+
+    if (a->notes.stepped_down || node_is_replica(a->node) || !node_is_group(a->node) || generation.number == 0 ||
+        generation.number != a->notes.generation.number || generation.confirmed_ms <= a->notes.generation.confirmed_ms ||
+        region_may_have_standby(repl_region(node_replication(a->node))))
+        return false;
+    a->notes.generation.confirmed_ms = generation.confirmed_ms;
+    return true;
+}
+
 enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
 {
     uint32_t interval_s = (uint32_t)config_int(node_config(a->node), "archive-interval");
@@ -166,6 +183,8 @@ enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
         a->notes_saved = false;
     generation_add(a);
     a->has_news |= !a->notes_saved;
+    if (confirm_removal(a))
+        a->notes_saved = false;
     if (!a->notes_saved)
         TRY(archive_notes_save(a->place.vfs, a->place.dir, run, &a->notes));
     a->notes_saved = true;

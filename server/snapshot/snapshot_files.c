@@ -212,14 +212,16 @@ static bool is_cut_off(struct node *n)
 static void generation_append(struct node *n, struct buf *text)
 {
     struct archive_generation generation = slot_record_generation(snapshots_slot_record(node_snapshots(n)));
+    const bool has_no_standby = !node_is_replica(n) && !region_may_have_standby(repl_region(node_replication(n)));
 
-    if (!node_is_replica(n) && node_is_group(n) && group_view_own_term(n) != 0 &&
-        !region_may_have_standby(repl_region(node_replication(n))))
+    if (has_no_standby && node_is_group(n) && group_view_own_term(n) != 0)
         generation.confirmed_ms = clock_ms(CLOCK_REALTIME); /* in a group, the record hears of a removal only at the next tick */
     if (generation.number != 0)
         buf_append_format(text, "generation %" PRIu64 "\ngeneration-since %lld\n", generation.number, (long long)generation.since_ms);
     if (generation.confirmed_ms != 0)
         buf_append_format(text, "generation-confirmed %lld\n", (long long)generation.confirmed_ms);
+    if (has_no_standby && generation.number != 0 && generation.confirmed_ms > ARCHIVE_CONFIRMED_NEVER)
+        buf_append_str(text, "standby removed\n");
 }
 
 /* The mode belongs to the shard, and may be on although this node's directive is not. */
