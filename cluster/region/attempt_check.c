@@ -230,6 +230,10 @@ static enum attempt_verdict standby_has_caught_up(struct cluster *c, struct atte
 
 static enum attempt_verdict standby_could_serve(struct cluster *c, struct attempt *a)
 {
+    for (const struct attempt_peer *p = a->peers; p < a->peers + a->peer_count; p++)
+        if (p->is_standby && p->is_member && has_flag(p, ATTEMPT_UNLISTED))
+            return object(a, ATTEMPT_REFUSE, "ERR Node %s could not serve: it is not in its own group-nodes. Give it the list of the group",
+                          attempt_name_node(c, p->id));
     for (size_t i = 0; i < a->activation.shard_count; i++) {
         const struct activation_shard *shard = &a->activation.shards[i];
         const unsigned needed = (unsigned)attempt_find_peer(a, shard->master)->report.min_copies, copies = attempt_plan_copies(a, shard);

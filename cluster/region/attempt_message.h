@@ -55,6 +55,7 @@ enum attempt_flag {
     ATTEMPT_DAMAGED = 8,
     ATTEMPT_CLUSTER_OK = 16,
     ATTEMPT_SWITCHES_COPY = 32, /* a full sync or a rewind is about to replace its data */
+    ATTEMPT_UNLISTED = 64,      /* its own group-nodes lacks it */
 };
 
 /* What a node tells the coordinator about itself. An id that does not apply is empty. */

@@ -177,12 +177,30 @@ static enum err check_directive(const struct settings *all, struct setting wante
     return check_bus_directive(all, wanted);
 }
 
+/* Such a list is valid, because it is one way to remove the standby, but it is also an easy mistake. */
+static void warn_of_dropped_standby(const struct rollout *r, struct setting wanted)
+{
+    const struct census *c = r->settings.census;
+
+    for (size_t i = 0; i < c->count && slice_is(wanted.name, "group-nodes"); i++) {
+        const struct node_row *row = &c->nodes[i].row;
+        char prefix[sizeof row->region + 1];
+
+        snprintf(prefix, sizeof prefix, "%s/", row->region);
+        if (row->is_standby && strstr((const char *)wanted.value.data, prefix) == NULL) {
+            admin_warn(&r->session->admin, "the new group-nodes has no node of the region %s, so it removes that standby", row->region);
+            return;
+        }
+    }
+}
+
 static enum err print_plan(const struct rollout *r, const struct change *c)
 {
     for (size_t i = 0; i < c->names.count; i++) {
         const struct setting wanted = {slice_str(c->names.items[i]), slice_str(r->words.items[2 * i + 1])};
 
         TRY(check_directive(&r->settings, wanted));
+        warn_of_dropped_standby(r, wanted);
         settings_print(&r->settings, SETTING_DIRECTIVE, wanted.name);
         printf("  -> ");
         settings_print_value(SETTING_DIRECTIVE, wanted);
