@@ -220,6 +220,138 @@ def _() -> None:
     equal(keys(repository, "--until=latest", f"--owner={owners['original']}"), "east first")
 
 
+@test("a node that has missed the removal of a group's standby does not make the others doubt it", seconds=400)
+def _() -> None:
+    repository = Repository()
+    with RegionGroup() as r:
+        stop_standby(r)
+        lose_active_region(r)
+        write(r, "test")
+        repository.backup(r.masters()[0])
+        r.kill(r.west)
+        r.exchange_roles()
+        r.start(r.east)
+        r.settle()
+        master, = r.masters()
+        absent, other = r.followers(master, r.east)
+        r.kill([absent])
+        tool("remove", master.address, "--region", "west")
+        r.kill([master, other])
+        for node in master, other:
+            node.options["group_nodes"] = [member.listed_address for member in r.east]
+        r.start(r.east)
+        wait_until(lambda: any(f"{absent.listed_address} differs" in node.state()["group_waiting_for"] for node in (master, other)), 60,
+                   "the others hear the outdated node")
+        equal([node.state().get("region_expected_standby") for node in (master, other)], [None, None])
+        tool("add", master.address, absent.address)
+        write(r, "new")
+        repository.backup(r.masters()[0])
+        equal(keys(repository), "new")
+
+
+def discarded_owners(repository: Repository) -> list[str]:
+    return [o["id"] for o in json.loads(repository.run("list", "--json"))["owners"] if o["origin"] == "discarded"]
+
+
+def promote_and_remove_west(r: Regions, repository: Repository, key: str) -> None:
+    stop_standby(r)
+    lose_active_region(r)
+    write(r, key)
+    repository.backup(r.masters()[0])
+    wait_archived(r)
+    r.kill(r.west)
+    r.exchange_roles()
+    r.start(r.east)
+    r.settle()
+    tool("remove", r.east[0].address, "--region", "west")
+    repository.backup(r.masters()[0])
+
+
+@test("a removed standby that starts again after its promotion was pruned does not become the latest", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(**options) as r:
+        repository.backup(r.masters()[0])
+        promote_and_remove_west(r, repository, "test")
+        write(r, "new")
+        wait_restorable(r.masters()[0], "1")
+        repository.run("prune", "--all", f"--owner={discarded_owners(repository)[0]}")
+        r.start(r.west)
+        wait_until(lambda: discarded_owners(repository), 30, "the west has archived its log again", 0.5)
+        wait_archived(r)
+        equal(keys(repository, "--until=latest"), "new")
+
+
+def remove_stopped_west(r: Regions, repository: Repository) -> None:
+    write(r, "old")
+    repository.backup(r.masters()[0])
+    stop_standby(r)
+    write(r, "new")
+    tool("remove", r.east[0].address, "--region", "west")
+
+
+@test("without an archive, a standby that is promoted after its removal does not become the latest", seconds=400)
+def _() -> None:
+    for regions in RegionGroup, lambda: RegionCluster(shards=2):
+        with regions() as r:
+            remove_stopped_west(r, repository := Repository())
+            repository.backup(r.masters()[0])
+            lose_active_region(r)
+            write(r, "test")
+            repository.backup(r.masters()[0])
+            equal([keys(repository), keys(repository, f"--owner={discarded_owners(repository)[0]}")], ["new old", "old test"])
+
+
+@test("the archive of a running group discards a standby that is promoted after its removal, without a new backup", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionGroup(**options) as r:
+        remove_stopped_west(r, repository)
+        wait_restorable(r.masters()[0], "1")
+        for node in r.east:  # a restart would make the master check the repository, and find the promotion by that
+            node.pause()
+        r.start(r.west)
+        r.promote()
+        write(r, "test")
+        wait_archived(r)
+        r.kill(r.west)
+        r.exchange_roles()
+        for node in r.east:
+            node.resume()
+        write(r, "new")
+        wait_archived(r)
+        equal(keys(repository, "--until=latest"), "new old")
+
+
+@test("two discarded promotions with switchovers between them are two owners", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, **options) as r:
+        east, west = r.nodes
+        repository.backup(east)
+        promote_and_remove_west(r, repository, "first")
+        west.wipe()
+        must(west.start(), "CLUSTER", "MEET", east.host, east.port)
+        r.replicate(west, east)
+        for _ in ("there", "back"):
+            r.settle()
+            r.switchover()
+        r.settle()
+        promote_and_remove_west(r, repository, "second")
+    equal([keys(repository, f"--owner={owner}") for owner in discarded_owners(repository)], ["first", "second"])
+
+
+@test("list shows no owner for a cluster node that has archived without ever having a slot")
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, **options) as r:
+        repository.backup(r.east[0])
+        lonely = r.new_node("east").start()
+        must(lonely, "FUNCTION", "LOAD", "#!lua name=early\nredis.register_function('one', function() return 1 end)")
+        wait_until(lambda: lonely.info("archive")["archive_lag_bytes"] == "0", 60, "the node has archived")
+        equal(len(json.loads(repository.run("list", "--json"))["owners"]), 1)
+
+
 @test("a list that was set before a standby existed does not remove that standby when the only node that lists it stops", seconds=240)
 def _() -> None:
     with GroupBeforeStandby() as r:

@@ -1,5 +1,6 @@
 """Which region is active after nodes were removed or replaced, and after a shard of the active region has lost all its data."""
 import shutil
+import socket
 import subprocess
 from pathlib import Path
 
@@ -60,6 +61,50 @@ def removed_from_group() -> None:
         tool("remove", r.east[0].address, "--region", "west")
         expect_west_ignored(r)
         true("was promoted" in tool("add", r.east[0].address, *[node.address for node in r.west], status=1), "add names the cause")
+
+
+def follow_removed_region(r: Regions) -> RegionNode:
+    """One node of the east misses the removal of the west, and then reaches only the west. Returns it once the east is back."""
+    abandon_promotion(r)
+    master = r.masters()[0]
+    stray = r.followers(master, r.east)[0]
+    others = [node for node in r.east if node is not stray]
+    r.kill([stray])
+    tool("remove", master.address, "--region", "west")
+    r.kill(others)
+    r.start([*r.west, stray])
+    wait_for_log(stray, "Region west is active")
+    r.start(others)
+    wait_for_log(stray, "that its own region has removed")
+    wait_until(lambda: any(ask(node, "GET", "key") == "east" for node in others), 60, "the east serves")
+    return stray
+
+
+@test("a cluster's node that has followed a removed region stops redirecting clients to it when its own region answers", seconds=240)
+def disowned_in_cluster() -> None:
+    with RegionCluster(shards=1, replicas=2) as r:
+        true("CLUSTERDOWN" in (text := str(ask(follow_removed_region(r), "SET", "key", "lost"))), text)
+
+
+def is_refused(node: RegionNode) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((node.host, node.proxy_port)) != 0
+
+
+@test("a group's node that has followed a removed region closes its proxy port when its own region answers", seconds=240)
+def disowned_in_group() -> None:
+    with RegionGroup(proxy=True) as r:
+        stray = follow_removed_region(r)
+        wait_until(lambda: is_refused(stray), 60, "the proxy port is closed")
+        true("empty its directory" in (text := stray.state()["group_waiting_for"]), text)
+        master = r.masters()[0]
+        wait_until(lambda: "has missed the removal" in master.state()["group_waiting_for"], 60, "the master names the node")
+        r.kill(r.west)
+        stray.wipe()
+        r.start([stray])
+        wait_field(stray, "sync_is_member", "1")
+        tool("add", master.address, stray.address)
+        equal(ask(master, "GET", "key"), "east")
 
 
 @test("the old region becomes the standby of nodes that have replaced the promoted ones in its absence")
@@ -156,6 +201,23 @@ def dormant_standby() -> None:
         tool("remove", r.east[0].address, "--region", "west")
         wait_until(lambda: all("region_dormant_standby" not in node.state() for node in r.east), 60, "no standby is dormant")
         true(any("will not stop this one" in node.log_tail(1000) for node in r.east), "the east has removed the standby")
+
+
+@test("config warns of a list without the standby, and a switchover is refused while standby nodes keep that list", seconds=240)
+def standby_lacks_itself() -> None:
+    with RegionGroup() as r:
+        east = " ".join(node.listed_address for node in r.east)
+        whole = " ".join(f"{node.region}/{node.listed_address}" for node in r.nodes)
+        true("removes that standby" in (text := tool("config", r.east[0].address, "set", "group-nodes", east, "--no-save")), text)
+        for node in r.east:
+            must(node, "CONFIG", "SET", "group-nodes", whole)
+        wait_until(lambda: all(node.state().get("region_standby_nodes") == "3" for node in r.east), 60, "the standby is known again")
+        true("not in its own group-nodes" in (text := tool("switchover", r.east[0].address, "--yes", status=1)), text)
+        must(r.masters()[0], "SET", "key", "east")
+        r.set_nodes(r.nodes)
+        r.settle()
+        r.switchover()
+        equal(ask(r.masters()[0], "GET", "key"), "east")
 
 
 @test("a group names the standby nodes that refuse its cluster-secret", seconds=240)
