@@ -22,6 +22,7 @@
 #include "cluster/group/waiting.h"
 #include "cluster/region/adoption.h"
 #include "cluster/sync/roster.h"
+#include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
 
@@ -113,6 +114,23 @@ static void learn_record(struct cluster *c, const char *sender, const struct hel
         witness_learn(c, c->sync->own, 0, &h->record);
 }
 
+/*
+ * Anybody can connect, such as promoted clones of the standby. Their record cannot be in force while most of its witnesses answer at their
+ * own addresses without it. If these nodes are only late, their next answers have it.
+ */
+static bool witnesses_deny(const struct cluster *c, const struct sync_record *record)
+{
+    unsigned denials = 0;
+
+    for (unsigned i = 0; i < record->witness_count && sync_region_is_ahead(c, record); i++) {
+        const struct node *n = node_find(c, record->witnesses[i]);
+        const struct contact *k = n != NULL ? contact_of(c, n) : NULL;
+
+        denials += contact_leads_to(c, k, n) && !sync_region_is_ahead(c, &k->hello.record);
+    }
+    return 2 * denials > record->witness_count;
+}
+
 static void on_hello(struct cluster *c, const struct link *l, const struct codec_header *header, struct slice bytes)
 {
     struct hello h;
@@ -121,7 +139,8 @@ static void on_hello(struct cluster *c, const struct link *l, const struct codec
         return;
     c->group->answer_on = l->id;
     contact_on_news(c, &h);
-    learn_record(c, header->sender, &h);
+    if (!witnesses_deny(c, &h.record))
+        learn_record(c, header->sender, &h);
     if (group_includes(c, &h))
         membership_on_hello(c, header, &h);
 }

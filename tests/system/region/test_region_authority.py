@@ -4,9 +4,11 @@ import socket
 import subprocess
 from pathlib import Path
 
+from harness.clones import snapshot_of
 from harness.cluster_tool import tool
 from harness.in_sync import PATIENT_MS, ask, wait_field
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, start_with_files_from_before_standby
+from harness.restore_verdicts import write
 from harness.runner import equal, test, true
 from harness.server import must, wait_until
 from harness.wide_link import WideLink
@@ -105,6 +107,29 @@ def disowned_in_group() -> None:
         wait_field(stray, "sync_is_member", "1")
         tool("add", master.address, stray.address)
         equal(ask(master, "GET", "key"), "east")
+
+
+@test("promoted clones of a group's standby do not demote production while the real standby answers", seconds=240)
+def promoted_clones() -> None:
+    secret = "the secret of production"
+    with RegionGroup(cluster_secret=secret) as r:
+        write(r, "before")
+        r.wait_caught_up()
+        originals = list(r.west)
+        isolation = {"cluster_secret": "the secret of the clones", "user": "clone on >x ~* &* +@all".split(), "masteruser": "clone"}
+        clones = [r.new_node("west", masterauth="x", **isolation) for _ in originals]
+        for original, clone in zip(originals, clones):
+            clone.folder = snapshot_of(original)
+            clone.options["group_nodes"] = [f"{node.region}/{node.listed_address}" for node in r.east + clones]
+        r.start(clones)
+        wait_until(lambda: clones[0].tool("promote", clones[0].address, "--yes", "--force", "--ignore-active").returncode == 0, 60,
+                   "the clones are promoted", 1)
+        for clone in clones:
+            must(clone, "CONFIG", "SET", "cluster-secret", secret)
+        for node in r.east:
+            wait_for_log(node, "Ignoring a process with the ID")
+        write(r, "after")
+        equal({node.state()["region_generation"] for node in r.east + originals}, {"1"})
 
 
 @test("the old region becomes the standby of nodes that have replaced the promoted ones in its absence")
