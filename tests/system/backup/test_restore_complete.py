@@ -257,7 +257,9 @@ def _() -> None:
         r.switchover()
         r.settle()
         wait_restorable(r.east[0], "-1")
-        true("has not archived here" in (text := repository.run("verify", "--restore", "--until=latest")), text)
+        for until in "--until=latest", "--until=all":
+            refused(repository, "has not archived here", until)
+        equal(keys(repository, "--until=latest", "--allow-incomplete"), "a")
         home, away = r.owner_of("a"), r.owner_of("b")
         move_slot(r, "a", away)
         moment = now()

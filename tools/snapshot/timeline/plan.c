@@ -385,8 +385,7 @@ static enum err moment_find(struct planning *p)
     return e;
 }
 
-/* The moment is complete, but it is not the last one that the operator may expect. */
-static void warn_of_handover(const struct planning *p)
+static bool ends_with_handover(const struct planning *p)
 {
     for (size_t i = 0; i < p->plan->sources.count; i++) {
         const struct source *s = &p->plan->sources.all[i];
@@ -395,12 +394,25 @@ static void warn_of_handover(const struct planning *p)
 
         for (size_t k = 0; k < p->c->history_count; k++)
             is_continued |= p->c->histories[k].parent == s->history;
-        if (last != NULL && last->notes.stepped_down && !is_continued) {
-            fprintf(stderr, "warning: a master was replaced by one that has not archived here, so later writes are not restored. If the "
-                            "other region has a repository of its own, use that one\n");
-            return;
-        }
+        if (last != NULL && last->notes.stepped_down && !is_continued)
+            return true;
     }
+    return false;
+}
+
+/* The moment is complete, but the repository knows that it is not the last one. */
+static enum err handover_check(const struct planning *p)
+{
+    enum err e;
+
+    if (!ends_with_handover(p))
+        return OK;
+    e = err_set(ERR_INVALID, "a master was replaced by one that has not archived here, so later writes are not restored. Its successor "
+                             "may not reach this repository, or may use that of another region");
+    if (!p->o->allow_incomplete && !p->o->is_inspection)
+        return err_context(e, "name a time, or add --allow-incomplete");
+    fprintf(stderr, "warning: %s\n", err_text());
+    return OK;
 }
 
 /* ---- All of it ---- */
@@ -460,7 +472,7 @@ static enum err choose(struct planning *p)
     e = moment_find(p);
     judge_free(p->judge);
     if (e == OK && (p->plan->until.latest || p->plan->until.time_ms == INT64_MAX) && p->plan->until.position == UINT64_MAX)
-        warn_of_handover(p);
+        e = handover_check(p);
     if (e == OK && p->plan->until.before_flush && p->plan->backup->cluster)
         recent_warn_of_flushes(p->c, p->owner, &p->plan->until);
     return e;
