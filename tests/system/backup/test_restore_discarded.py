@@ -242,6 +242,7 @@ def _() -> None:
         r.start(r.east)
         wait_until(lambda: any(f"{absent.listed_address} differs" in node.state()["group_waiting_for"] for node in (master, other)), 60,
                    "the others hear the outdated node")
+        time.sleep(2)  # for its further hellos
         equal([node.state().get("region_expected_standby") for node in (master, other)], [None, None])
         tool("add", master.address, absent.address)
         write(r, "new")
@@ -348,7 +349,8 @@ def _() -> None:
         repository.backup(r.east[0])
         lonely = r.new_node("east").start()
         must(lonely, "FUNCTION", "LOAD", "#!lua name=early\nredis.register_function('one', function() return 1 end)")
-        wait_until(lambda: lonely.info("archive")["archive_lag_bytes"] == "0", 60, "the node has archived")
+        true(lonely in r.masters(), "its archive is awaited too")
+        wait_archived(r)
         equal(len(json.loads(repository.run("list", "--json"))["owners"]), 1)
 
 
