@@ -39,6 +39,7 @@
 #include "cluster/region/standby.h"
 #include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
+#include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
@@ -321,6 +322,9 @@ static void receive_sync(struct cluster *c, struct incoming *in)
     struct codec_sync body;
 
     if (l == NULL || !codec_read_sync(in->bytes, &body))
+        return;
+    /* A node that has joined a removed region has that record before it has the generation, so its messages still get here. */
+    if (cluster_is_group(c) && sync_region_is_ahead(c, &body.record) && !adoption_trusts_record(c, in->h.sender, &body.record))
         return;
     if (in->h.type != CODEC_SYNC_ANSWER) {
         witness_on_request(c, in->sender, l, &in->h, &body);

@@ -14,6 +14,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
 #include "cluster/region/region_state.h"
+#include "cluster/sync/sync_region.h"
 
 enum {
     ASK_PART = 4, /* of the node timeout: the time between two PINGs */
@@ -86,6 +87,17 @@ bool contact_lists_standby(const struct cluster *c)
 {
     for (unsigned i = 0; i < c->group->contact_count; i++)
         if (c->group->contacts[i].listed && contact_is_standby(c, &c->group->contacts[i]))
+            return true;
+    return false;
+}
+
+bool contact_refutes_generation(const struct cluster *c, uint64_t generation)
+{
+    const unsigned flags = HELLO_SERVES | HELLO_REMOVED_STANDBY;
+
+    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count && generation > 1; k++)
+        if (k->listed && k->state == CONTACT_ANSWERS && (k->hello.flags & flags) == flags && strcmp(k->region, c->myself->region) == 0 &&
+            strcmp(k->hello.name, c->config.group.name) == 0 && sync_region_generation(&k->hello.record) < generation)
             return true;
     return false;
 }

@@ -36,6 +36,9 @@ bool contact_is_listed(const struct cluster *c, const struct node *n);
 bool contact_is_standby(const struct cluster *c, const struct contact *k);
 bool contact_lists_standby(const struct cluster *c);
 
+/* Whether a node of this region serves in an earlier generation without a standby, so that only removed nodes can have begun this one. */
+bool contact_refutes_generation(const struct cluster *c, uint64_t generation);
+
 /* Whether the node that answers is in another region than the list says. A list without regions is for a single region. */
 bool contact_has_wrong_region(const struct cluster *c, const struct contact *k);
 bool contact_is_listed_by(const struct hello *h, const struct node *n);

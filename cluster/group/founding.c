@@ -5,14 +5,18 @@
  * (2) A consent names the process at every listed address. These determine the founder, and any restart voids the consent.
  * (3) A node that sees a group at any listed address gives no consent.
  * (4) A node joins once, and never with data of its own.
+ * (5) Its list may be old, so it joins a promoted region only if its own region does not say that those nodes have been removed.
  */
 #include "cluster/group/founding.h"
 
 #include "base/hash.h"
 #include "cluster/group/contact.h"
 #include "cluster/model/action.h"
+#include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/term.h"
+
+enum { OWN_REGION_WAIT_MS = 2000 };
 
 static struct obstacle obstacle(enum obstacle_kind kind, const struct contact *at, const struct contact *other)
 {
@@ -73,7 +77,8 @@ static void enter(struct cluster *c, const struct sync_record *record)
 
 static bool has_group(const struct cluster *c, const struct contact *k)
 {
-    return answers(k) && k->hello.kind != GROUP_KIND_NEW && strcmp(k->hello.name, c->config.group.name) == 0;
+    return answers(k) && k->hello.kind != GROUP_KIND_NEW && strcmp(k->hello.name, c->config.group.name) == 0 &&
+           !contact_refutes_generation(c, sync_region_generation(&k->hello.record));
 }
 
 /* The listed node with the newest record, or NULL if none has a group. */
@@ -110,6 +115,17 @@ static struct obstacle obstacle_to_joining(const struct cluster *c, const struct
     if (!invited && contact_has_wrong_region(c, source))
         return obstacle(OBSTACLE_REGION, source, NULL);
     return obstacle(invited ? OBSTACLE_NONE : OBSTACLE_NOT_INVITED, source, NULL);
+}
+
+static bool awaits_own_region(const struct cluster *c, const struct contact *source)
+{
+    if (sync_region_generation(&source->hello.record) <= 1 || c->now - c->group->list_since >= OWN_REGION_WAIT_MS ||
+        strcmp(source->region, c->myself->region) == 0)
+        return false;
+    for (const struct contact *k = c->group->contacts; k < listed_end(c); k++)
+        if (k->state == CONTACT_SILENT && group_address_is_in(&k->address, c->myself->region))
+            return true;
+    return false;
 }
 
 static void join(struct cluster *c, const struct sync_record *record)
@@ -216,7 +232,7 @@ void founding_run(struct cluster *c)
 {
     const struct contact *source = best_informed(c);
 
-    if (founding_obstacle(c).kind != OBSTACLE_NONE)
+    if (founding_obstacle(c).kind != OBSTACLE_NONE || (source != NULL && awaits_own_region(c, source)))
         return;
     if (source != NULL)
         join(c, &source->hello.record);

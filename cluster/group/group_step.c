@@ -21,6 +21,7 @@
 #include "cluster/group/unlisted_standby.h"
 #include "cluster/group/waiting.h"
 #include "cluster/region/adoption.h"
+#include "cluster/region/removal.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
@@ -238,7 +239,8 @@ static unsigned own_flags(const struct cluster *c)
 
     return (c->group->kind == GROUP_KIND_NEW && c->group->has_data ? HELLO_HAS_DATA : 0) |
            (c->config.group.bootstrap ? HELLO_BOOTSTRAP : 0) | (serves ? HELLO_SERVES : 0) |
-           (c->config.group.node_count > GROUP_NODES_MAX ? HELLO_LONG_LIST : 0);
+           (c->config.group.node_count > GROUP_NODES_MAX ? HELLO_LONG_LIST : 0) |
+           (!node_is_standby(c->myself) && removal_has_standby(c) ? HELLO_REMOVED_STANDBY : 0);
 }
 
 /* Returns whether it has changed. */

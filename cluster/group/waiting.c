@@ -193,7 +193,8 @@ static void explain_mistake(const struct cluster *c, const struct contact *k, st
     else if (has_joined && !group_includes(c, &k->hello) && mismatch.kind != OBSTACLE_NAME)
         buf_append_format(out, "%s is in group-nodes, but it belongs to another group with the same name.", NAME(&k->address));
     else if (has_joined && !node_is_standby(c->myself) && removal_is_member(c, k->id) && removal_has_standby(c) &&
-             strcmp(k->region, c->myself->region) == 0 && sync_region_is_ahead(c, &k->hello.record))
+             strcmp(k->region, c->myself->region) == 0 && sync_region_is_ahead(c, &k->hello.record) &&
+             !sync_region_is_ahead(c, group_record(c)))
         buf_append_format(out, "%s has missed the removal of a promoted region, and has followed it. Stop it, and empty its directory.",
                           NAME(&k->address));
     else if (has_joined && (removal_has(c, k->id) || removal_has_standby(c)) && sync_region_is_ahead(c, &k->hello.record))

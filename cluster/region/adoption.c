@@ -19,6 +19,7 @@
 #include "cluster/failover/role.h"
 #include "cluster/failover/state.h"
 #include "cluster/failover/stepdown.h"
+#include "cluster/group/contact.h"
 #include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/slots.h"
@@ -315,18 +316,21 @@ static bool must_defer(const struct cluster *c, const struct codec_header *h)
     return h->generation > 1 && (awaits_own_region(c) || adoption_needs_list(c, h->sender));
 }
 
-/* A sender in this region is exempt. It has adopted the promotion, so it has seen a standby being added after the removal. */
-static bool is_of_removed_standby(const struct cluster *c, const char *sender)
+/* A witness in this region is exempt. It has adopted the promotion, so it has seen a standby being added after the removal. */
+static bool is_of_removed_standby(const struct cluster *c, const char *sender, uint64_t generation)
 {
     const struct node *n = node_find(c, sender);
 
-    return removal_has_standby(c) && (n == NULL || strcmp(n->region, c->myself->region) != 0);
+    if (cluster_is_group(c) && contact_refutes_generation(c, generation))
+        return true;
+    return removal_has_standby(c) && (n == NULL || strcmp(n->region, c->myself->region) != 0 ||
+                                      (c->sync->own != NULL && !sync_record_has_witness(&c->sync->own->record, sender)));
 }
 
 /* If none of the authors was ever known here, the sender must vouch for them. */
-static bool has_authority(struct cluster *c, const char *sender, struct authors a, bool sender_vouches)
+static bool has_authority(struct cluster *c, const char *sender, uint64_t generation, struct authors a, bool sender_vouches)
 {
-    if (!removal_has(c, sender) && !is_of_removed_standby(c, sender) && (a.members > 0 || a.removed == 0))
+    if (!removal_has(c, sender) && !is_of_removed_standby(c, sender, generation) && (a.members > 0 || a.removed == 0))
         return a.members > 0 || sender_vouches;
     if (c->now - c->region->warned_at >= WARN_EVERY_MS) {
         c->region->warned_at = c->now;
@@ -365,7 +369,7 @@ static bool trusts_activation(struct cluster *c, const char *sender, const struc
     for (size_t i = 0; i < a->shard_count; i++)
         if (strcmp(a->shards[i].master, c->myself->id) != 0 || node_find(c, sender) != NULL) /* this node may have been reset since */
             count_author(c, a->shards[i].master, &authors);
-    if (has_authority(c, sender, authors, node_find(c, sender) != NULL))
+    if (has_authority(c, sender, a->generation, authors, node_find(c, sender) != NULL))
         return true;
     tell_of_refusal(c, sender);
     return false;
@@ -379,7 +383,8 @@ bool adoption_trusts_record(struct cluster *c, const char *sender, const struct 
         count_author(c, record->witnesses[i], &authors);
     if (!sync_region_is_ahead(c, record)) /* a removed node or a clone can make a newer one by SYNCSET RESET, which drops the witnesses */
         return authors.members > 0 || removal_is_member(c, sender) || sync_record_has_witness(record, c->myself->id);
-    return !awaits_own_region(c) && has_authority(c, sender, authors, c->standby_count > 0 || node_find(c, sender) != NULL);
+    return !awaits_own_region(c) &&
+           has_authority(c, sender, sync_region_generation(record), authors, c->standby_count > 0 || node_find(c, sender) != NULL);
 }
 
 bool adoption_welcomes(const struct cluster *c, const struct codec_header *h, const struct codec_extensions *extensions)

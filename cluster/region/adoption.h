@@ -21,7 +21,7 @@ void adoption_on_message(struct cluster *c, const struct codec_header *h, struct
 /* A REGION_MESSAGE_REFUSAL from a member. */
 void adoption_on_refusal(struct cluster *c, const struct node *sender, const struct codec_header *h);
 
-/* In a group: whether the record in this sender's hello may replace this node's. */
+/* In a group: whether the record in this sender's hello or message may replace this node's. */
 bool adoption_trusts_record(struct cluster *c, const char *sender, const struct sync_record *record);
 
 /* In a group: whether a promotion that this sender announces must wait, because this node's list lacks the standby. */

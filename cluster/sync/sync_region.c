@@ -25,9 +25,14 @@ uint64_t sync_region_copy(const struct cluster *c)
     return sync_self(c).copy;
 }
 
+uint64_t sync_region_generation(const struct sync_record *record)
+{
+    return record->term / TERMS_PER_GENERATION;
+}
+
 bool sync_region_is_ahead(const struct cluster *c, const struct sync_record *record)
 {
-    return record->term / TERMS_PER_GENERATION > c->generation;
+    return sync_region_generation(record) > c->generation;
 }
 
 static struct sync_record first_record(const struct cluster *c, const struct activation_shard *shard)

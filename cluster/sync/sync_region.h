@@ -11,6 +11,9 @@
 uint64_t sync_region_origin(const struct cluster *c); /* 0 if its shard is asynchronous */
 uint64_t sync_region_copy(const struct cluster *c);
 
+/* The generation whose range has the record's term. The first generation may count as 0. */
+uint64_t sync_region_generation(const struct sync_record *record);
+
 /* Whether the record belongs to a generation that this node has not adopted yet. */
 bool sync_region_is_ahead(const struct cluster *c, const struct sync_record *record);
 

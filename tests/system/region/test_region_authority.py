@@ -65,6 +65,44 @@ def removed_from_group() -> None:
         true("was promoted" in tool("add", r.east[0].address, *[node.address for node in r.west], status=1), "add names the cause")
 
 
+def empty_a_replica_with_old_list(r: RegionGroup) -> tuple[RegionNode, list[RegionNode]]:
+    """The west has been promoted and removed, and runs again. Returns a stopped, empty node that still lists it, and the other two."""
+    abandon_promotion(r)
+    master = r.masters()[0]
+    empty = r.followers(master, r.east)[0]
+    others = [node for node in r.east if node is not empty]
+    empty.wipe()
+    tool("remove", master.address, "--region", "west")
+    for node in others:
+        node.options["group_nodes"] = [member.listed_address for member in r.east]
+    r.start(r.west)
+    return empty, others
+
+
+@test("an empty node that still lists a removed and promoted standby joins production", seconds=240)
+def empty_node_joins_production() -> None:
+    with RegionGroup() as r:
+        empty, _ = empty_a_replica_with_old_list(r)
+        r.start([empty])
+        wait_field(empty, "sync_is_member", "1")
+        equal({node.state()["region_active"] for node in r.east}, {"east"})
+        write(r, "later")
+
+
+@test("an empty node that has joined a removed and promoted standby does not stop production", seconds=240)
+def empty_node_joins_removed_region() -> None:
+    with RegionGroup() as r:
+        empty, others = empty_a_replica_with_old_list(r)
+        r.kill(others)
+        r.start([empty])
+        wait_for_log(empty, "Joined the group")
+        r.start(others)
+        for node in others:
+            wait_for_log(node, "Ignoring a promotion of removed nodes")
+        wait_until(lambda: any(ask(node, "SET", "key", "later", "GET") == "east" for node in others), 60, "the east serves")
+        equal({node.state()["region_active"] for node in others}, {"east"})
+
+
 def follow_removed_region(r: Regions) -> RegionNode:
     """One node of the east misses the removal of the west, and then reaches only the west. Returns it once the east is back."""
     abandon_promotion(r)
