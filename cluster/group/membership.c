@@ -19,6 +19,7 @@
 #include "cluster/model/slots.h"
 #include "cluster/region/removal.h"
 #include "cluster/sync/round.h"
+#include "cluster/sync/sync_region.h"
 
 struct node *membership_master(const struct cluster *c)
 {
@@ -208,12 +209,20 @@ static bool should_witness(const struct cluster *c, const struct node *n)
     return contact_is_listed(c, n) && !node_is_standby(n) && group_address_is_in(&contact_of(c, n)->address, c->myself->region);
 }
 
+/* Such a node answers PINGs, but accepts no record of this generation. */
+static bool has_joined_other_region(const struct cluster *c, const struct node *n)
+{
+    const struct hello *h = contact_hello_of(c, n);
+
+    return h != NULL && sync_region_is_ahead(c, &h->record);
+}
+
 static bool add_witness(struct cluster *c, struct sync_record *record)
 {
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (sync_record_has_witness(record, n->id) || !should_witness(c, n) || !round_reaches(c, n))
+        if (sync_record_has_witness(record, n->id) || !should_witness(c, n) || !round_reaches(c, n) || has_joined_other_region(c, n))
             continue;
         if (!sync_record_add_witness(record, n->id))
             return false;

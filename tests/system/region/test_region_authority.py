@@ -1,7 +1,9 @@
 """Which region is active after nodes were removed or replaced, and after a shard of the active region has lost all its data."""
+import re
 import shutil
 import socket
 import subprocess
+import time
 from pathlib import Path
 
 from harness.clones import snapshot_of
@@ -95,10 +97,13 @@ def empty_node_joins_removed_region() -> None:
         empty, others = empty_a_replica_with_old_list(r)
         r.kill(others)
         r.start([empty])
-        wait_for_log(empty, "Joined the group")
-        r.start(others)
-        for node in others:
-            wait_for_log(node, "Ignoring a promotion of removed nodes")
+        wait_for_log(empty, "Region west is active")
+        r.kill([*r.west, empty])
+        saved = Path(empty.folder, "nodes.conf")  # as after a crash between the join and the activation
+        saved.write_text(re.sub(r" (activation|displaced|noStandbyRemoved|expectedStandby-\S*) \S+", "", saved.read_text()))
+        r.start(r.east)
+        wait_until(lambda: any("Ignoring a promotion of removed" in node.log_tail(1000) for node in others), 60, "the east hears it")
+        time.sleep(3)  # for the master to ask it as a witness
         wait_until(lambda: any(ask(node, "SET", "key", "later", "GET") == "east" for node in others), 60, "the east serves")
         equal({node.state()["region_active"] for node in others}, {"east"})
 
