@@ -299,7 +299,7 @@ def _() -> None:
             repository.backup(r.masters()[0])
             lose_active_region(r)
             write(r, "test")
-            repository.backup(r.masters()[0])
+            true("counts as discarded" in (text := repository.run("backup", f"--port={r.masters()[0].port}")), text)
             equal([keys(repository), keys(repository, f"--owner={discarded_owners(repository)[0]}")], ["new old", "old test"])
 
 

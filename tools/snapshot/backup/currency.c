@@ -17,6 +17,12 @@ static enum err warn_of_region(const struct catalog *c, const struct catalog_bac
     return generations_check_undisputed(c, b->owner);
 }
 
+static void warn_of_discarded(const struct catalog *c, const struct catalog_backup *b)
+{
+    fprintf(stderr, "cairn-snapshot backup: warning: this promotion counts as discarded, so the backup is restored only with --owner %s\n",
+            c->owners[b->owner].id);
+}
+
 /* Under load, a healthy replica is behind a backup of its master that was taken a moment earlier. */
 static bool is_barely_behind(const struct catalog_backup *b)
 {
@@ -57,6 +63,8 @@ enum err currency_check(struct stored repository, const struct manifest *m, bool
             e = report_stale(c, b, is_deliberate);
         else if (b->superseded)
             e = warn_of_region(c, b);
+        else if (b->damage == NULL && c->histories[b->histories[0]].discarded)
+            warn_of_discarded(c, b);
     }
     catalog_free(c);
     return e;
