@@ -342,6 +342,30 @@ def _() -> None:
     equal([keys(repository, f"--owner={owner}") for owner in discarded_owners(repository)], ["first", "second"])
 
 
+@test("the promotion of a second standby counts although the first, discarded one still runs and hears of it", seconds=400)
+def _() -> None:
+    options: dict[str, Any] = archiving(repository := Repository())
+    with RegionCluster(shards=1, replicas=2, **options) as r:
+        repository.backup(r.masters()[0])
+        promote_and_remove_west(r, repository, "test")
+        (east,), (removed,) = r.masters(), r.west
+        r.west.remove(removed)
+        r.start([removed])
+        try:
+            must((west := r.new_node("west").start()), "CLUSTER", "MEET", east.host, east.port)
+            r.replicate(west, east)
+            r.settle()
+            r.switchover()
+            write(r, "real")
+            wait_until(lambda: west.id in ask(removed, "CLUSTER", "NODES"), 60, "gossip reaches it")
+            time.sleep(2)  # for a round of its archive
+            wait_archived(r)
+            repository.backup(west)
+        finally:
+            r.west.append(removed)
+    equal([keys(repository), keys(repository, "--until=latest")], ["real", "real"])
+
+
 @test("list shows no owner for a cluster node that has archived without ever having a slot")
 def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())
