@@ -78,7 +78,7 @@ static void enter(struct cluster *c, const struct sync_record *record)
 static bool has_group(const struct cluster *c, const struct contact *k)
 {
     return answers(k) && k->hello.kind != GROUP_KIND_NEW && strcmp(k->hello.name, c->config.group.name) == 0 &&
-           !contact_refutes_generation(c, sync_region_generation(&k->hello.record));
+           (k->hello.flags & HELLO_DISOWNED) == 0 && !contact_refutes_generation(c, sync_region_generation(&k->hello.record));
 }
 
 /* The listed node with the newest record, or NULL if none has a group. */

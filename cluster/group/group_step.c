@@ -109,7 +109,7 @@ bool group_takes_event(struct cluster *c, const struct cluster_event *event)
 /* Hellos cross generations (rule 19). */
 static void learn_record(struct cluster *c, const char *sender, const struct hello *h)
 {
-    if (!group_includes(c, h) || !adoption_trusts_record(c, sender, &h->record))
+    if (!group_includes(c, h) || (h->flags & HELLO_DISOWNED) != 0 || !adoption_trusts_record(c, sender, &h->record))
         return;
     if (!unlisted_standby_defers(c, sender, &h->record) && !diagnosis_skips_record(c, &h->record))
         witness_learn(c, c->sync->own, 0, &h->record);
@@ -240,7 +240,8 @@ static unsigned own_flags(const struct cluster *c)
     return (c->group->kind == GROUP_KIND_NEW && c->group->has_data ? HELLO_HAS_DATA : 0) |
            (c->config.group.bootstrap ? HELLO_BOOTSTRAP : 0) | (serves ? HELLO_SERVES : 0) |
            (c->config.group.node_count > GROUP_NODES_MAX ? HELLO_LONG_LIST : 0) |
-           (!node_is_standby(c->myself) && removal_has_standby(c) ? HELLO_REMOVED_STANDBY : 0);
+           (!node_is_standby(c->myself) && removal_has_standby(c) ? HELLO_REMOVED_STANDBY : 0) |
+           (c->region->is_disowned ? HELLO_DISOWNED : 0);
 }
 
 /* Returns whether it has changed. */

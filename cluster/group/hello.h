@@ -17,6 +17,7 @@ enum hello_flag {
     HELLO_KEEPS_STANDBY = 1 << 5,   /* its list lacks the standby, which has remained a member */
     HELLO_EXPECTS_STANDBY = 1 << 6, /* as far as it knows, the standby has not been removed on request */
     HELLO_REMOVED_STANDBY = 1 << 7, /* its region is active, has removed its standby, and has heard no other since */
+    HELLO_DISOWNED = 1 << 8,        /* its record is that of removed nodes, and must not spread */
 };
 
 struct hello {

@@ -230,6 +230,8 @@ void adoption_offer(struct cluster *c, const struct link *l)
 {
     struct buf text = {0};
 
+    if (c->region->is_disowned)
+        return;
     buf_append_format(&text, "%" PRId64 " ", c->now - c->region->committed_at);
     activation_print(&c->region->activation, &text);
     message_send_region(c, l, REGION_MESSAGE_ACTIVATION, buf_slice(&text));
@@ -341,12 +343,12 @@ static bool has_authority(struct cluster *c, const char *sender, uint64_t genera
     return false;
 }
 
-/* Rule R6. A node that does not serve may be the outdated one itself, so it says nothing. */
+/* Rule R6. */
 static void tell_of_refusal(struct cluster *c, const char *sender)
 {
     const struct node *n = node_find(c, sender);
 
-    if (c->ok && !node_is_standby(c->myself) && removal_is_member(c, sender) && !node_is_standby(n))
+    if (!node_is_standby(c->myself) && removal_is_member(c, sender) && !node_is_standby(n))
         message_send_region(c, n->out, REGION_MESSAGE_REFUSAL, SLICE_LITERAL(""));
 }
 
@@ -356,7 +358,7 @@ void adoption_on_refusal(struct cluster *c, const struct node *sender, const str
         strcmp(h->region, c->myself->region) != 0)
         return;
     c->region->is_disowned = c->state_due = true;
-    action_log(c, LOG_WARNING, "Node %.40s is still serving. " REGION_DISOWNED_TEXT, sender->id);
+    action_log(c, LOG_WARNING, "Node %.40s refuses the promotion. " REGION_DISOWNED_TEXT, sender->id);
 }
 
 static bool trusts_activation(struct cluster *c, const char *sender, const struct activation *a)

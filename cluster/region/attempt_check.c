@@ -94,6 +94,16 @@ bool attempt_has_majority(const struct attempt *a, bool of_standby)
     return at.members > at.size / 2;
 }
 
+static enum attempt_verdict nobody_is_disowned(struct cluster *c, struct attempt *a)
+{
+    for (const struct attempt_peer *p = a->peers; p < a->peers + a->peer_count; p++)
+        if (has_flag(p, ATTEMPT_DISOWNED))
+            return object(a, ATTEMPT_REFUSE,
+                          "ERR Node %s has the data of a promoted region that its own region has removed. Stop it, and empty its directory",
+                          attempt_name_node(c, p->id));
+    return ATTEMPT_GO;
+}
+
 /* Of two nodes that survey at the same time, the one with the smaller id goes on. */
 static enum attempt_verdict nobody_objects(struct cluster *c, struct attempt *a)
 {
@@ -277,7 +287,13 @@ static bool can_succeed_master(const struct cluster *c, const struct attempt *a,
 enum attempt_verdict attempt_check(struct cluster *c, struct attempt *a)
 {
     static attempt_rule *const promotion[] = {
-        active_region_is_gone, nobody_objects, standby_has_majority, earlier_attempts_are_harmless, every_slot_has_a_copy, NULL,
+        nobody_is_disowned,
+        active_region_is_gone,
+        nobody_objects,
+        standby_has_majority,
+        earlier_attempts_are_harmless,
+        every_slot_has_a_copy,
+        NULL,
     };
     static attempt_rule *const switchover[] = {
         every_node_has_a_region,       all_writers_take_part, nobody_objects,      standby_has_majority,

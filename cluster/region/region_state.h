@@ -60,7 +60,7 @@ struct region_state {
     msec_t warned_at;              /* of the last activation that was refused */
     struct buf deferred;           /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
-    bool is_disowned;         /* this node has adopted a promotion, but the rest of its region refuses it and still serves */
+    bool is_disowned;         /* this node has adopted a promotion, but another node of its region refuses it */
     bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
     bool standby_is_dormant;  /* and that standby has fallen silent */
     enum standby_fate standby_fate;

@@ -152,6 +152,21 @@ def disowned_in_group() -> None:
         equal(ask(master, "GET", "key"), "east")
 
 
+@test("a node that has followed a removed region passes it on to no new standby, and cannot be promoted", seconds=240)
+def disowned_spreads_nothing() -> None:
+    with RegionGroup() as r:
+        stray = follow_removed_region(r)
+        r.kill(r.west)
+        true("has removed" in (text := tool("promote", stray.address, "--yes", "--force", status=1)), text)
+        for node in r.west:
+            node.wipe()
+        r.set_nodes(r.nodes)
+        r.start(r.west)
+        for node in r.west:
+            wait_field(node, "master_link_status", "up", 60)
+        equal({node.state()["region_active"] for node in r.west}, {"east"})
+
+
 @test("promoted clones of a group's standby do not demote production while the real standby answers", seconds=240)
 def promoted_clones() -> None:
     secret = "the secret of production"
