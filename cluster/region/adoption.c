@@ -201,6 +201,7 @@ static void enter_generation(struct cluster *c, struct activation *a, msec_t com
     epoch_see(c, a->epoch + a->shard_count);
     place_unnamed_nodes(c, a);
     replace_activation(c, a, committed_at);
+    c->region->entered_at = c->now;
     region_on_generation(c); /* a new record may be saved at once, and nodes.conf must not show the attempt as undecided then */
     forget_elections(c);
     if (takes_roles)
@@ -393,6 +394,8 @@ bool adoption_welcomes(const struct cluster *c, const struct codec_header *h, co
 {
     if (!node_is_standby(c->myself) || strcmp(h->region, region_active(c)) != 0 || removal_has(c, h->sender) || !extensions->has_shard_id)
         return false;
+    if (c->region->entered_at != 0 && c->now - c->region->entered_at < c->config.node_timeout_ms)
+        return false; /* it has discarded its list of removed nodes, and that of the active region may not have arrived yet */
     for (size_t i = 1; i < c->node_count; i++)
         if (!node_is_standby(c->nodes[i]) && c->nodes[i]->in != NULL && !node_is(c->nodes[i], NODE_PFAIL | NODE_FAIL))
             return false; /* its gossip introduces the members */

@@ -48,6 +48,7 @@ struct region_state {
     unsigned bugs;
     struct activation activation;      /* of c->generation */
     msec_t committed_at;               /* on this node's clock; 0: long ago, or before this process started */
+    msec_t entered_at;                 /* when this node adopted it; 0: before this process started */
     bool offer_due, greeting_due;      /* at the end of the step, all nodes get the activation and a PING */
     bool displaced;                    /* this node has data of an older generation, and no master in this one yet */
     msec_t move_at;                    /* when it changes shards; 0: no move is due */
