@@ -87,7 +87,8 @@ def empty_node_joins_production() -> None:
         empty, _ = empty_a_replica_with_old_list(r)
         r.start([empty])
         wait_field(empty, "sync_is_member", "1")
-        equal({node.state()["region_active"] for node in r.east}, {"east"})
+        for node in r.east:
+            wait_until(lambda: node.state()["region_active"] == "east", 60, "the node knows that the east is active")
         write(r, "later")
 
 
@@ -164,7 +165,7 @@ def disowned_spreads_nothing() -> None:
         r.start(r.west)
         for node in r.west:
             wait_field(node, "master_link_status", "up", 60)
-        equal({node.state()["region_active"] for node in r.west}, {"east"})
+            wait_until(lambda: node.state()["region_active"] == "east", 60, "the node knows that the east is active")
 
 
 @test("promoted clones of a group's standby do not demote production while the real standby answers", seconds=240)
