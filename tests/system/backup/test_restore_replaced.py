@@ -7,6 +7,7 @@ from typing import Any
 from harness.cluster import Cluster
 from harness.moving_replicas import add_replica
 from harness.replicas import follow, wait_caught_up
+from harness.restore_verdicts import refused
 from harness.restoring import KEYS, everywhere, now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
@@ -119,7 +120,8 @@ def _() -> None:
             equal(sorted(restored_content(repository, f"--until={meanwhile}")), [b"a", b"b"])
         else:
             true("is archived until" in repository.run("restore", f"--until={meanwhile}", "latest", temporary_folder(), status=1), "why")
-            equal(list(restored_content(repository, "--until=latest")), [b"a"])
+            refused(repository, "has not archived here", "--until=latest")
+            equal(list(restored_content(repository, "--until=latest", "--allow-incomplete")), [b"a"])
 
 
 @test("writes that only a promoted replica archives are restored by the time when they were made, however late they were replicated")
@@ -168,9 +170,9 @@ def _() -> None:
         wait_until(lambda: node.info("archive")["archive_settings_pending"] == "0", 30, "the first round has ended")
         return next(pathlib.Path(repository.path, "log").glob(node.info("replication")["master_replid"] + "*.run"))
 
-    def check_restores() -> None:
+    def check_restores(*more: str) -> None:
         for until in ("latest", "all"):
-            equal(len(restored_content(repository, f"--until={until}")), len(KEYS), until)
+            equal(len(restored_content(repository, f"--until={until}", *more)), len(KEYS), until)
 
     with Cluster(3, **options) as cluster:
         old, *others = cluster.nodes
@@ -184,7 +186,8 @@ def _() -> None:
         wait_until(lambda: successor.info("replication")["role"] == "master", 60, "the replica has taken over")
         for node in others:
             begin_archive(node)
-        check_restores()
+        refused(repository, "has not archived here", "--until=latest")
+        check_restores("--allow-incomplete")
         run = begin_archive(successor)
     take_back_first_round(run, first_round)
     check_restores()
