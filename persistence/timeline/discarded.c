@@ -137,11 +137,12 @@ static void spread_to_peer(struct spreading *s, size_t history, size_t other)
 
 /*
  * A node that is reset keeps its id, and may take part in a later promotion with the same number. Removed nodes that still run hear of
- * such a promotion's nodes by gossip, so the two must have known each other.
+ * such a promotion's nodes by gossip, so the two must have known each other. A master that never had a slot notes no peers.
  */
 static bool was_with(const struct catalog_run *discarded, const struct catalog_run *r)
 {
-    return r->notes.started_ms <= discarded->run.reached_ms && peers_knew(discarded, r->notes.node) && peers_knew(r, discarded->notes.node);
+    return r->notes.started_ms <= discarded->run.reached_ms && peers_knew(discarded, r->notes.node) &&
+           (r->notes.changes.count == 0 || peers_knew(r, discarded->notes.node));
 }
 
 static bool spread(struct catalog *c)
