@@ -296,4 +296,5 @@ def stopped_for_imaging() -> None:
         must(group.start(), "SET", "production", 1)
         for _ in range(2):
             archive_for_a_while(group.master())
-    equal(keys_by_owner(repository, "--until=latest"), [[b"production"], [b"staging"]])
+    # The copy's last master has not archived, so its latest moment is incomplete.
+    equal(keys_by_owner(repository, "--until=latest", "--allow-incomplete"), [[b"production"], [b"staging"]])

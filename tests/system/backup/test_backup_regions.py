@@ -4,7 +4,7 @@ from typing import Any
 
 from harness.in_sync import ask
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
-from harness.restoring import now, restored_content
+from harness.restoring import now, refusal_of_latest, restored_content
 from harness.runner import equal, test, true
 from harness.server import must, temporary_folder, wait_until
 from harness.snapshots import Repository, archiving, need_tool
@@ -138,5 +138,6 @@ def _() -> None:
         r.settle()
         west.backup(r.west[0])
         steps.write(r, "west")
-    expect(east, "east", "--until=latest")
+    true("has not archived here" in (text := refusal_of_latest(east, "--until=latest")), text)
+    expect(east, "east", "--until=latest", "--allow-incomplete")
     expect(west, "east west", "--until=latest")
