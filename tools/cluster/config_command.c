@@ -177,6 +177,17 @@ static enum err check_directive(const struct settings *all, struct setting wante
     return check_bus_directive(all, wanted);
 }
 
+static bool lists_region(struct slice list, const char *region)
+{
+    while (list.size > 0) {
+        struct slice word = slice_take(&list, ' ');
+
+        if (slice_skip(&word, region) && slice_skip(&word, "/"))
+            return true;
+    }
+    return false;
+}
+
 /* Such a list is valid, because it is one way to remove the standby, but it is also an easy mistake. */
 static void warn_of_dropped_standby(const struct rollout *r, struct setting wanted)
 {
@@ -184,10 +195,8 @@ static void warn_of_dropped_standby(const struct rollout *r, struct setting want
 
     for (size_t i = 0; i < c->count && slice_is(wanted.name, "group-nodes"); i++) {
         const struct node_row *row = &c->nodes[i].row;
-        char prefix[sizeof row->region + 1];
 
-        snprintf(prefix, sizeof prefix, "%s/", row->region);
-        if (row->is_standby && strstr((const char *)wanted.value.data, prefix) == NULL) {
+        if (row->is_standby && !lists_region(wanted.value, row->region)) {
             admin_warn(&r->session->admin, "the new group-nodes has no node of the region %s, so it removes that standby", row->region);
             return;
         }

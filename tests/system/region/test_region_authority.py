@@ -292,6 +292,9 @@ def standby_lacks_itself() -> None:
     with RegionGroup() as r:
         east = " ".join(node.listed_address for node in r.east)
         whole = " ".join(f"{node.region}/{node.listed_address}" for node in r.nodes)
+        renamed = whole.replace("west/", "northwest/")
+        text = tool("config", r.east[0].address, "set", "group-nodes", renamed, "--simulate", "--no-save")
+        true("removes that standby" in text, text)
         true("removes that standby" in (text := tool("config", r.east[0].address, "set", "group-nodes", east, "--no-save")), text)
         for node in r.east:
             must(node, "CONFIG", "SET", "group-nodes", whole)
