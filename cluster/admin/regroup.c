@@ -295,15 +295,15 @@ static enum err check_dropped_standby(const struct change *c)
     const struct slice dropped = census_expected_standby(c->census, ""), info = census_info(c->master);
     char name[NODE_TABLE_REGION_SIZE];
 
-    if (dropped.data == NULL || c->wanted->removes_standby)
-        return OK;
+    if (info_text_field(info, "region_expected_standby").data == NULL || c->wanted->removes_standby)
+        return OK; /* a node that still expects the standby has missed its removal */
     info_text_copy(name, sizeof name, dropped);
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
         if (e->node->row.is_standby && (e->leaves ? is_named_to_leave(c, e->node) : strcmp(e->node->row.region, name) == 0))
             return OK;
-    if (info_text_is(info, "archive_enabled", "1") && !info_text_is(info, "archive_restorable", "1"))
+    if (!info_text_is(info, "archive_restorable", "1"))
         return err_set(ERR_INVALID,
-                       "group-nodes lacks the standby \"%s\", and the archive does not rule out that it has been promoted. A new list "
+                       "group-nodes lacks the standby \"%s\", and no archive rules out that it has been promoted. A new list "
                        "would discard that promotion. Put its nodes back into the files, or confirm its removal with remove --region",
                        name);
     admin_warn(c->admin, "this change confirms the removal of the standby \"%s\", so a promotion of it will not count in the backups",

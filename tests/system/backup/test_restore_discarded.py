@@ -244,7 +244,7 @@ def _() -> None:
                    "the others hear the outdated node")
         time.sleep(2)  # for its further hellos
         equal([node.state().get("region_expected_standby") for node in (master, other)], [None, None])
-        tool("add", master.address, absent.address)
+        true("removal" not in (text := tool("add", master.address, absent.address)), text)
         write(r, "new")
         repository.backup(r.masters()[0])
         equal(keys(repository), "new")
