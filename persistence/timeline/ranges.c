@@ -166,19 +166,23 @@ static bool is_usual_end(const struct catalog *c, size_t owner, const struct ran
     return last->to_ms - last->from_ms < catalog_interval_ms(c, owner) + LATE_MS;
 }
 
-/* Returns ERR_AGAIN if the end of the archive, from end->from_ms on, is incomplete only in the usual way. */
-static enum err end_check(const struct catalog *c, size_t owner, struct judge *judge, struct range *end, bool *settled)
+/* Judges the interval from end->from_ms to next_ms. Returns ERR_AGAIN if the archive is incomplete from there on in the usual way. */
+static enum err end_check(const struct catalog *c, size_t owner, struct judge *judge, struct range *end, msec_t next_ms, bool *settled)
 {
-    const struct question q = question_at(c, owner, end->from_ms);
+    struct question q = question_at(c, owner, end->from_ms);
     struct verdict v;
     bool complete;
 
     if (q.backup == NULL)
         return err_set(ERR_NOT_FOUND, NO_BACKUP);
+    q.is_last = true;
     complete = verdict_at(judge, &q, &v);
     sources_free(&v.sources);
     end->lack = v.lacks.first;
-    *settled &= memchr(v.lacks.of_slot, LACK_NO_OWNER, SLOTS) == NULL;
+    if (settled != NULL)
+        *settled &= end->lack != LACK_HANDOVER && memchr(v.lacks.of_slot, LACK_NO_OWNER, SLOTS) == NULL;
+    if (end->lack == LACK_HANDOVER && settled != NULL && end->to_ms - next_ms < NEW_OWNER_MS)
+        return OK;
     if (complete)
         return OK;
     return is_usual_end(c, owner, end) ? ERR_AGAIN : err_set(ERR_NOT_FOUND, "%s", v.lacks.reason);
@@ -191,10 +195,11 @@ enum err ranges_check_present(const struct catalog *c, size_t owner, bool *settl
     msec_t *moments;
     enum err e = ERR_AGAIN;
 
-    *settled = true;
+    if (settled != NULL)
+        *settled = true;
     for (size_t i = ranges_moments(c, owner, &moments); i > 1 && e == ERR_AGAIN; i--) {
         end.from_ms = moments[i - 2];
-        e = end_check(c, owner, judge, &end, settled);
+        e = end_check(c, owner, judge, &end, moments[i - 1], settled);
     }
     free(moments);
     judge_free(judge);

@@ -27,7 +27,10 @@ void ranges_free(struct ranges *r);
 
 /*
  * Whether the latest writes of an owner can be restored, apart from those that masters have yet to archive. ERR_NOT_FOUND,
- * with the reason: they cannot. *settled is false if a slot's new owner has yet to show up in the archive.
+ * with the reason: they cannot.
+ *
+ * A running master passes `settled`. It becomes false if a slot's new master has yet to show up in the archive, so that the caller asks
+ * again soon. Without it, the successor of a master that has handed over gets no time for that.
  */
 enum err ranges_check_present(const struct catalog *c, size_t owner, bool *settled) WARN_UNUSED;
 

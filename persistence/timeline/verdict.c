@@ -321,6 +321,27 @@ static void find_changes(struct judge *j, const struct question *q, struct sourc
     }
 }
 
+static bool ends_with_handover(const struct catalog *c, size_t history)
+{
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].parent == history)
+            return false;
+    return c->histories[history].last_run != NULL && c->histories[history].last_run->notes.stepped_down;
+}
+
+static void handovers_check(struct judge *j, const struct sources *sources)
+{
+    for (const struct source *s = sources->all; s != sources->all + sources->count; s++) {
+        if (!s->until.wanted || !ends_with_handover(j->catalog, s->history))
+            continue;
+        for (unsigned slot = 0; slot < SLOTS; slot++)
+            if (s->slots[slot] || !s->slots_known)
+                lack_add(j->lacks, slot, LACK_HANDOVER,
+                         "a master was replaced by one that has not archived here, so later writes are not restored. Its successor may "
+                         "not reach this repository, or may use that of another region");
+    }
+}
+
 bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
 {
     bool complete[SLOTS];
@@ -328,6 +349,8 @@ bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
     memset(out, 0, sizeof *out);
     j->lacks = &out->lacks;
     (q->log_only ? find_changes : find_state)(j, q, &out->sources);
+    if (q->is_last && out->lacks.first == LACK_NONE)
+        handovers_check(j, &out->sources);
     if (out->lacks.first == LACK_NONE)
         return true;
     for (unsigned slot = 0; slot < SLOTS; slot++)

@@ -24,6 +24,7 @@ struct question {
     size_t node; /* 1 to N: follows this node of the backup through its failovers, and ignores the others; 0: all */
     /* Asks only for the changes that were made at the moment, not for those that lead there. The backup may then be NULL. */
     bool log_only;
+    bool is_last; /* the moment stands for all writes so far, so writes that are known to have followed it are missing too */
 };
 
 struct verdict {

@@ -260,6 +260,8 @@ def _() -> None:
         for until in "--until=latest", "--until=all":
             refused(repository, "has not archived here", until)
         equal(keys(repository, "--until=latest", "--allow-incomplete"), "a")
+        for drill in [], ["--restore", "--until=latest"]:
+            true("has not archived here" in (text := repository.run("verify", *drill, status=1)) and "status:gap" in text, text)
         home, away = r.owner_of("a"), r.owner_of("b")
         move_slot(r, "a", away)
         moment = now()

@@ -223,14 +223,22 @@ static void verify_contents(struct verify *v)
             found(v, err_text());
 }
 
+static bool ends_with_gap(const struct ranges *r, const char *reason)
+{
+    return r->count > 0 && r->all[r->count - 1].gap != NULL && strcmp(r->all[r->count - 1].gap, reason) == 0;
+}
+
 static void verify_gaps(struct verify *v, size_t owner)
 {
     const struct catalog_owner *o = &v->catalog->owners[owner];
-    const bool is_open = ranges_check_present(v->catalog, owner, &(bool){false}) != OK;
     struct ranges ranges;
+    bool is_open;
 
-    v->open_gaps += is_open;
     ranges_find(v->catalog, owner, &ranges);
+    is_open = ranges_check_present(v->catalog, owner, NULL) != OK;
+    v->open_gaps += is_open;
+    if (is_open && !ends_with_gap(&ranges, err_text()))
+        printf("gap:owner %s, at present: %s\n", o->id, err_text());
     for (size_t i = 0; i < ranges.count; i++) {
         const struct range *r = &ranges.all[i];
         bool last = i + 1 == ranges.count;
@@ -261,7 +269,7 @@ static void verify_without_backup(struct verify *v, size_t owner)
 {
     const struct catalog *c = v->catalog;
 
-    if (c->log_damage != NULL || !needs_restores(c, owner) || ranges_check_present(c, owner, &(bool){false}) == OK)
+    if (c->log_damage != NULL || !needs_restores(c, owner) || ranges_check_present(c, owner, NULL) == OK)
         return;
     printf("gap:owner %s: %s\n", c->owners[owner].id, err_text());
     v->open_gaps++;

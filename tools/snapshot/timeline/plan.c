@@ -31,6 +31,7 @@ struct planning {
     size_t entry_owner; /* of the entry that --before names */
     const struct catalog_backup *backup;
     struct judge *judge;
+    size_t node;        /* of the last question */
     struct lacks lacks; /* of the last verdict */
 };
 
@@ -233,6 +234,7 @@ static enum err ask(struct planning *p, const struct until *u, size_t node, stru
     for (size_t i = 0; complete && i < v.sources.count; i++)
         *sources_add(out, &p->backup->manifest, NULL) = v.sources.all[i];
     sources_free(&v.sources);
+    p->node = node;
     p->lacks = v.lacks;
     return complete ? OK : err_set(ERR_NOT_FOUND, "%s", v.lacks.reason);
 }
@@ -385,30 +387,18 @@ static enum err moment_find(struct planning *p)
     return e;
 }
 
-static bool ends_with_handover(const struct planning *p)
-{
-    for (size_t i = 0; i < p->plan->sources.count; i++) {
-        const struct source *s = &p->plan->sources.all[i];
-        const struct catalog_run *last = s->until.wanted ? p->c->histories[s->history].last_run : NULL;
-        bool is_continued = false;
-
-        for (size_t k = 0; k < p->c->history_count; k++)
-            is_continued |= p->c->histories[k].parent == s->history;
-        if (last != NULL && last->notes.stepped_down && !is_continued)
-            return true;
-    }
-    return false;
-}
-
-/* The moment is complete, but the repository knows that it is not the last one. */
+/* The moment is complete, but the repository may know that it is not the last one. */
 static enum err handover_check(const struct planning *p)
 {
+    const struct question q = {.backup = p->backup, .until = p->plan->until, .node = p->node, .is_last = true};
+    struct verdict v;
     enum err e;
 
-    if (!ends_with_handover(p))
+    (void)verdict_at(p->judge, &q, &v);
+    sources_free(&v.sources);
+    if (v.lacks.first != LACK_HANDOVER)
         return OK;
-    e = err_set(ERR_INVALID, "a master was replaced by one that has not archived here, so later writes are not restored. Its successor "
-                             "may not reach this repository, or may use that of another region");
+    e = err_set(ERR_INVALID, "%s", v.lacks.reason);
     if (!p->o->allow_incomplete && !p->o->is_inspection)
         return err_context(e, "name a time, or add --allow-incomplete");
     fprintf(stderr, "warning: %s\n", err_text());
@@ -470,9 +460,9 @@ static enum err choose(struct planning *p)
     TRY(owner_choice_check_rivals(&p->request, p->owner));
     p->judge = judge_new(p->c, p->owner);
     e = moment_find(p);
-    judge_free(p->judge);
     if (e == OK && (p->plan->until.latest || p->plan->until.time_ms == INT64_MAX) && p->plan->until.position == UINT64_MAX)
         e = handover_check(p);
+    judge_free(p->judge);
     if (e == OK && p->plan->until.before_flush && p->plan->backup->cluster)
         recent_warn_of_flushes(p->c, p->owner, &p->plan->until);
     return e;
