@@ -4,6 +4,7 @@
 #include "persistence/timeline/rivals.h"
 
 #include "persistence/restored.h"
+#include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
 
 /* A standby that is promoted after a restored copy has taken writes may be a leftover of the disaster, so it does not count. */
@@ -60,6 +61,52 @@ size_t rivals_find_at_address(const struct catalog *c, size_t owner, const struc
             return i;
     }
     return CATALOG_NONE;
+}
+
+/* The last seen history of an owner that shares a part of its log with `related`; CATALOG_NONE: there is none. */
+static size_t last_relative(const struct catalog *c, size_t owner, size_t related)
+{
+    const size_t root = catalog_root_since_reset(c, related);
+    size_t last = CATALOG_NONE;
+
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner == owner && (last == CATALOG_NONE || c->histories[i].seen_ms > c->histories[last].seen_ms) &&
+            catalog_root_since_reset(c, i) == root)
+            last = i;
+    return last;
+}
+
+/*
+ * A region that has survived a test has everything that its standby had before the test. One that has less was revived from a stale node,
+ * which may never have heard of that standby, so its word that there is none proves nothing.
+ */
+static bool has_less_than(const struct catalog *c, size_t owner, size_t promotion)
+{
+    for (size_t i = 0; i < c->history_count; i++) {
+        const size_t survivor = c->histories[i].owner == promotion ? last_relative(c, owner, i) : CATALOG_NONE;
+
+        if (survivor != CATALOG_NONE && catalog_compare_forks(c, survivor, i) < 0)
+            return true;
+    }
+    return false;
+}
+
+enum err rivals_check_promotions(const struct catalog *c, size_t owner, const struct until *u)
+{
+    const struct catalog_owner *own = &c->owners[owner];
+    const bool wants_latest = !u->wanted || u->time_ms == INT64_MAX;
+
+    for (size_t i = 0; i < c->owner_count; i++) {
+        const struct catalog_owner *other = &c->owners[i];
+
+        if (other->origin != CATALOG_DISCARDED || other->from != owner || (!wants_latest && u->time_ms < other->started_ms))
+            continue;
+        if (has_less_than(c, owner, i))
+            return err_set(ERR_INVALID, "%s lacks writes that its standby had before it was promoted as %s", own->id, other->id);
+        if (wants_latest && (own->seen_ms < other->started_ms || generations_outlives(c, owner, other->seen_ms, own->seen_ms)))
+            return err_set(ERR_INVALID, "the promoted region %s has outlived %s, which had removed it", other->id, own->id);
+    }
+    return OK;
 }
 
 static bool are_different_groups(const struct catalog_owner *a, const struct catalog_owner *b)

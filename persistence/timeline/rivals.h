@@ -16,6 +16,9 @@ size_t rivals_find(const struct catalog *c, size_t owner, const struct until *u)
  */
 size_t rivals_find_at_address(const struct catalog *c, size_t owner, const struct until *u);
 
+/* ERR_INVALID, with the reason: a promotion that this owner has discarded may have been real, so the operator must choose. */
+enum err rivals_check_promotions(const struct catalog *c, size_t owner, const struct until *u) WARN_UNUSED;
+
 /*
  * An owner whose past is unknown (catalog_has_unknown_past), and that began after this one had ended and by that moment. It may be the same
  * server or cluster. One without a backup is preferred, because its writes cannot be restored at all. CATALOG_NONE: none.

@@ -291,7 +291,7 @@ def remove_stopped_west(r: Regions, repository: Repository) -> None:
     tool("remove", r.east[0].address, "--region", "west")
 
 
-@test("without an archive, a standby that is promoted after its removal does not become the latest", seconds=400)
+@test("without an archive, a standby that is promoted after its removal needs --owner until production is backed up again", seconds=400)
 def _() -> None:
     for regions in RegionGroup, lambda: RegionCluster(shards=2):
         with regions() as r:
@@ -300,7 +300,15 @@ def _() -> None:
             lose_active_region(r)
             write(r, "test")
             true("counts as discarded" in (text := repository.run("backup", f"--port={r.masters()[0].port}")), text)
-            equal([keys(repository), keys(repository, f"--owner={discarded_owners(repository)[0]}")], ["new old", "old test"])
+            text = repository.run("export", "latest", temporary_folder() + "/dump.rdb", status=1)
+            true("choose one with --owner" in text, text)
+            equal(keys(repository, f"--owner={discarded_owners(repository)[0]}"), "old test")
+            r.kill(r.west)
+            r.exchange_roles()
+            r.start(r.east)
+            r.settle(r.east)
+            repository.backup(r.masters()[0])
+            equal(keys(repository), "new old")
 
 
 @test("the archive of a running group discards a standby that is promoted after its removal, without a new backup", seconds=400)

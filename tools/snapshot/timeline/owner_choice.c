@@ -193,60 +193,24 @@ enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
     return OK;
 }
 
-/* The last seen history of an owner that shares a part of its log with `related`; CATALOG_NONE: there is none. */
-static size_t last_relative(const struct catalog *c, size_t owner, size_t related)
+enum err owner_choice_check_promotions(const struct owner_request *q, size_t owner)
 {
-    const size_t root = catalog_root_since_reset(c, related);
-    size_t last = CATALOG_NONE;
-
-    for (size_t i = 0; i < c->history_count; i++)
-        if (c->histories[i].owner == owner && (last == CATALOG_NONE || c->histories[i].seen_ms > c->histories[last].seen_ms) &&
-            catalog_root_since_reset(c, i) == root)
-            last = i;
-    return last;
-}
-
-/*
- * A region that has survived a test has everything that its standby had before the test. One that has less was revived from a stale node,
- * which may never have heard of that standby, so its word that there is none proves nothing.
- */
-enum err owner_choice_check_survivor(const struct owner_request *q, size_t owner)
-{
-    const struct catalog *c = q->catalog;
+    enum err e;
 
     if (q->options->owner != NULL || q->options->ignored_generation != 0)
         return OK;
-    for (size_t i = 0; i < c->history_count; i++) {
-        const struct catalog_owner *other = c->histories[i].owner != CATALOG_NONE ? &c->owners[c->histories[i].owner] : NULL;
-        size_t survivor;
-
-        if (other == NULL || other->origin != CATALOG_DISCARDED || other->from != owner ||
-            (q->until->wanted && q->until->time_ms < other->started_ms))
-            continue;
-        survivor = last_relative(c, owner, i);
-        if (survivor != CATALOG_NONE && catalog_compare_forks(c, survivor, i) < 0) {
-            owners_print_choices(c);
-            return err_set(ERR_INVALID, "%s lacks writes that its standby had before it was promoted as %s: choose one with --owner",
-                           c->owners[owner].id, other->id);
-        }
-    }
-    return OK;
+    e = rivals_check_promotions(q->catalog, owner, q->until);
+    if (e == OK)
+        return OK;
+    owners_print_choices(q->catalog);
+    return err_context(e, "choose one with --owner");
 }
 
 enum err owner_choice_check_regions(const struct owner_request *q, size_t owner)
 {
-    const struct catalog *c = q->catalog;
-
-    if (!q->options->allow_incomplete && generations_check_undisputed(c, owner) != OK) {
-        fprintf(stderr, "--ignore-generation %" PRIu64 " restores the replaced region, and --allow-incomplete the promoted one\n",
-                generations_newest(c, owner));
-        return ERR_INVALID;
-    }
-    for (size_t i = 0; i < c->owner_count && q->options->owner == NULL && q->options->ignored_generation == 0; i++)
-        if (c->owners[i].origin == CATALOG_DISCARDED && c->owners[i].from == owner &&
-            generations_outlives(c, owner, c->owners[i].seen_ms, c->owners[owner].seen_ms)) {
-            owners_print_choices(c);
-            return err_set(ERR_INVALID, "a promoted region has outlived the region that removed it: choose one with --owner");
-        }
-    return OK;
+    if (q->options->allow_incomplete || generations_check_undisputed(q->catalog, owner) == OK)
+        return OK;
+    fprintf(stderr, "--ignore-generation %" PRIu64 " restores the replaced region, and --allow-incomplete the promoted one\n",
+            generations_newest(q->catalog, owner));
+    return ERR_INVALID;
 }

@@ -30,10 +30,10 @@ enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner) 
 /* Fails or warns if a later owner, whose past the repository does not know, may be the same server or cluster. */
 enum err owner_choice_check_unrelated(const struct owner_request *q, size_t owner) WARN_UNUSED;
 
-/* Fails if a promotion counts as discarded, although the region that went on had already lost writes that the promoted one has. */
-enum err owner_choice_check_survivor(const struct owner_request *q, size_t owner) WARN_UNUSED;
+/* Fails if a promotion that counts as discarded may have been real, unless the operator has chosen. */
+enum err owner_choice_check_promotions(const struct owner_request *q, size_t owner) WARN_UNUSED;
 
-/* For a restore of the latest data: fails if a region that does not count has outlived the one that does. */
+/* For a restore of the latest data: fails if a replaced region has outlived the promoted one. */
 enum err owner_choice_check_regions(const struct owner_request *q, size_t owner) WARN_UNUSED;
 
 #endif

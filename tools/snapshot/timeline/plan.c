@@ -441,7 +441,7 @@ static enum err choose(struct planning *p)
     if (p->plan->until.wanted ? p->plan->until.time_ms == INT64_MAX : strcmp(p->o->name, "latest") == 0)
         TRY(owner_choice_check_regions(&p->request, p->owner));
     if (p->plan->until.wanted || strcmp(p->o->name, "latest") == 0) {
-        TRY(owner_choice_check_survivor(&p->request, p->owner));
+        TRY(owner_choice_check_promotions(&p->request, p->owner));
         TRY(owner_choice_check_unrelated(&p->request, p->owner));
     }
     warn_of_replaced_region(p);
