@@ -5,8 +5,9 @@ import time
 from typing import Any
 
 from harness.cluster_tool import tool
-from harness.in_sync import ask
+from harness.in_sync import ask, wait_field
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, start_with_files_from_before_standby
+from harness.replicas import wait_caught_up
 from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, wait_restorable, write
 from harness.restoring import now
 from harness.runner import equal, test, true
@@ -242,12 +243,14 @@ def _() -> None:
         r.start(r.east)
         wait_until(lambda: any(f"{absent.listed_address} differs" in node.state()["group_waiting_for"] for node in (master, other)), 60,
                    "the others hear the outdated node")
-        time.sleep(2)  # for its further hellos
+        wait_field(absent, "master_link_status", "up")
+        write(r, "acknowledged")
+        wait_caught_up(absent, r.masters()[0])
         equal([node.state().get("region_expected_standby") for node in (master, other)], [None, None])
         true("removal" not in (text := tool("add", master.address, absent.address)), text)
         write(r, "new")
         repository.backup(r.masters()[0])
-        equal(keys(repository), "new")
+        equal(keys(repository), "acknowledged new")
 
 
 def discarded_owners(repository: Repository) -> list[str]:
@@ -366,8 +369,7 @@ def _() -> None:
             r.switchover()
             write(r, "real")
             wait_until(lambda: west.id in ask(removed, "CLUSTER", "NODES"), 60, "gossip reaches it")
-            time.sleep(2)  # for a round of its archive
-            wait_archived(r)
+            wait_archived(r, removed)
             repository.backup(west)
         finally:
             r.west.append(removed)

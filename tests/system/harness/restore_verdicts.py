@@ -13,10 +13,10 @@ def write(r: Regions, key: str) -> None:
     wait_until(lambda: any(ask(node, "SET", key, 1) == "OK" for node in r.masters()), 60, f"a master takes {key}")
 
 
-def wait_archived(r: Regions) -> None:
+def wait_archived(r: Regions, *others: Server) -> None:
     """The log of a master with a standby never rests, so only the time tells what is archived."""
     began = time.time()
-    for node in r.masters():
+    for node in (*r.masters(), *others):
         wait_until(lambda: time.time() - began - 1 >= int(node.info("archive")["archive_lag_seconds"]) >= 0, 60, "a round", 0.2)
 
 
