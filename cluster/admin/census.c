@@ -294,6 +294,20 @@ static enum err refuse_copies(const struct census *c, size_t members)
     return OK;
 }
 
+/* In a group, an address names a node. The seed may not have met the one that now runs there, such as after its directory was emptied. */
+static void take_place_of(struct census_node *member, struct census_node *candidate)
+{
+    struct node_row row = member->row;
+
+    memcpy(row.id, candidate->row.id, sizeof row.id);
+    row.has_lost_address = row.is_in_sync = false;
+    row.is_failed = true;
+    node_fini(member);
+    *member = *candidate;
+    member->row = row;
+    member->is_member = true;
+}
+
 /* Removes the candidates that are members, or that were named twice. */
 static void merge_candidates(struct census *c, size_t members)
 {
@@ -306,7 +320,9 @@ static void merge_candidates(struct census *c, size_t members)
         while (same < c->count && !is_same_node(c, &c->nodes[same], &c->nodes[i]))
             same++;
         c->candidates[i - members] = same;
-        if (same < c->count)
+        if (same < c->count && c->kind == CENSUS_GROUP && c->nodes[same].row.has_lost_address && c->nodes[i].answered)
+            take_place_of(&c->nodes[same], &c->nodes[i]);
+        else if (same < c->count)
             node_fini(&c->nodes[i]);
         else
             memmove(&c->nodes[c->count++], &c->nodes[i], sizeof *c->nodes);

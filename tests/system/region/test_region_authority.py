@@ -148,7 +148,6 @@ def disowned_in_group() -> None:
         r.kill(r.west)
         stray.wipe()
         r.start([stray])
-        wait_field(stray, "sync_is_member", "1")
         tool("add", master.address, stray.address)
         equal(ask(master, "GET", "key"), "east")
 
