@@ -1,7 +1,7 @@
 /*
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
- *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [gapHistory N gapStart N] [foundEnd N]
+ *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [unseenAddress 1] [gapHistory N gapStart N] [foundEnd N]
  *     [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
@@ -30,6 +30,8 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
         buf_append_str(out, c->identity->may_have_rival ? " rolledBack 1 mayHaveRival 1" : " rolledBack 1");
     if (c->identity->is_recovering)
         buf_append_str(out, " recovering 1");
+    if (c->identity->has_unseen_address)
+        buf_append_str(out, " unseenAddress 1");
     if (c->identity->gap.history != 0)
         buf_append_format(out, " gapHistory %llu gapStart %llu", (unsigned long long)c->identity->gap.history,
                           (unsigned long long)c->identity->gap.start);
@@ -105,6 +107,8 @@ bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
         c->identity->may_have_rival = value != 0;
     else if (slice_equal(name, SLICE_LITERAL("recovering")))
         c->identity->is_recovering = value != 0;
+    else if (slice_equal(name, SLICE_LITERAL("unseenAddress")))
+        c->identity->has_unseen_address = value != 0;
     else if (slice_equal(name, SLICE_LITERAL("gapHistory")))
         c->identity->gap.history = value;
     else if (slice_equal(name, SLICE_LITERAL("gapStart")))

@@ -30,8 +30,9 @@ struct identity_state {
     /* In nodes.conf, with c->conf_version. */
     bool is_copy;
     bool is_rolled_back;
-    bool may_have_rival; /* the later state may have arisen on another machine */
-    bool is_recovering;  /* it has forgotten promises, and some peer has not sent its records yet */
+    bool may_have_rival;     /* the later state may have arisen on another machine */
+    bool is_recovering;      /* it has forgotten promises, and some peer has not sent its records yet */
+    bool has_unseen_address; /* a standby node has started at another address, where no active node has admitted it since */
     struct log_gap gap;
     bool keeps_found; /* found.log_position is saved too, because this master may log expiries and marks before it serves */
 
@@ -53,7 +54,8 @@ struct identity_state {
     msec_t alone_since;                        /* it has served unconfirmed since then, or 0 */
     bool has_successor;                        /* a replica has more of this master's log */
     bool has_logged_gap;
-    bool has_replicas; /* as last reported */
+    bool has_met_active_region; /* an active node has admitted this process */
+    bool has_replicas;          /* as last reported */
     struct address_probe probe;
 
     enum identity_status reported;

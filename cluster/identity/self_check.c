@@ -1,5 +1,5 @@
 /*
- * self_check.c - the check that follows every start (rules 4 to 9).
+ * self_check.c - the check that follows every start (rules 4 to 10).
  *
  *                    the probe is over, and                  a quorum has admitted it,
  *                    its shard has answered                  and its data is current
@@ -295,6 +295,18 @@ static void note_other_address(struct cluster *c)
     cluster_changed_durable(c);
 }
 
+/* Rule 10. Clones of a whole standby admit each other, so only an active node can tell that the originals have stopped. */
+static void note_unseen_address(struct cluster *c)
+{
+    struct identity_state *s = c->identity;
+    const bool has_moved = s->probe.began != 0 && s->probe.link == CLUSTER_LINK_NONE && !s->probe.found_myself;
+    const bool is_unseen = node_is_standby(c->myself) && !s->has_met_active_region && (has_moved || s->has_unseen_address);
+
+    if (is_unseen != s->has_unseen_address)
+        cluster_changed_durable(c);
+    s->has_unseen_address = is_unseen;
+}
+
 static bool has_caught_up(const struct cluster *c)
 {
     if (!node_is_master(c->myself))
@@ -371,6 +383,7 @@ void self_check_on_answer(struct cluster *c, struct node *peer, enum identity_ve
 
     peer->identity.answered_at = c->now;
     peer->identity.verdict = verdict;
+    c->identity->has_met_active_region |= verdict == IDENTITY_ADMITTED && !node_is_standby(peer);
     if (verdict != IDENTITY_DUPLICATE)
         return;
     t = tally_of(c);
@@ -568,6 +581,7 @@ void self_check_run(struct cluster *c, enum cluster_event_type type)
             begin_probe(c);
     }
     note_other_address(c);
+    note_unseen_address(c);
     if (!c->is_confirmed && !s->is_copy && cluster_features(c) != 0 && (type != CLUSTER_EVENT_MESSAGE || !cluster_is_large(c)))
         review(c);
     keep_found(c, type == CLUSTER_EVENT_START);

@@ -176,6 +176,21 @@ static enum attempt_verdict active_region_is_gone(struct cluster *c, struct atte
     return ATTEMPT_GO;
 }
 
+/* Rule A8. One member at a known address is enough, because the others have been checked against it. */
+static enum attempt_verdict members_are_no_clones(struct cluster *c, struct attempt *a)
+{
+    (void)c;
+    if (a->force || a->is_rehearsal)
+        return ATTEMPT_GO;
+    for (const struct attempt_peer *p = a->peers; p < a->peers + a->peer_count; p++)
+        if (p->is_standby && p->is_member && !has_flag(p, ATTEMPT_UNSEEN_ADDRESS))
+            return ATTEMPT_GO;
+    return object(a, ATTEMPT_REFUSE,
+                  "ERR The active region has never seen these nodes at their present addresses, so they may be clones of the standby. A "
+                  "promotion of clones stops production when they reach it. For a test, use a rehearsal. If the standby has really "
+                  "moved, use FORCE");
+}
+
 static enum attempt_verdict every_slot_has_a_copy(struct cluster *c, struct attempt *a)
 {
     if (a->missing_count == 0)
@@ -287,13 +302,8 @@ static bool can_succeed_master(const struct cluster *c, const struct attempt *a,
 enum attempt_verdict attempt_check(struct cluster *c, struct attempt *a)
 {
     static attempt_rule *const promotion[] = {
-        nobody_is_disowned,
-        active_region_is_gone,
-        nobody_objects,
-        standby_has_majority,
-        earlier_attempts_are_harmless,
-        every_slot_has_a_copy,
-        NULL,
+        nobody_is_disowned,    active_region_is_gone, nobody_objects, standby_has_majority, earlier_attempts_are_harmless,
+        members_are_no_clones, every_slot_has_a_copy, NULL,
     };
     static attempt_rule *const switchover[] = {
         every_node_has_a_region,       all_writers_take_part, nobody_objects,      standby_has_majority,

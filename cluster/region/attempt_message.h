@@ -54,9 +54,10 @@ enum attempt_flag {
     ATTEMPT_YIELDED = 4,
     ATTEMPT_DAMAGED = 8,
     ATTEMPT_CLUSTER_OK = 16,
-    ATTEMPT_SWITCHES_COPY = 32, /* a full sync or a rewind is about to replace its data */
-    ATTEMPT_UNLISTED = 64,      /* its own group-nodes lacks it */
-    ATTEMPT_DISOWNED = 128,     /* it has followed a promotion of removed nodes */
+    ATTEMPT_SWITCHES_COPY = 32,   /* a full sync or a rewind is about to replace its data */
+    ATTEMPT_UNLISTED = 64,        /* its own group-nodes lacks it */
+    ATTEMPT_DISOWNED = 128,       /* it has followed a promotion of removed nodes */
+    ATTEMPT_UNSEEN_ADDRESS = 256, /* it has started at an address where the active region has not seen it */
 };
 
 /* What a node tells the coordinator about itself. An id that does not apply is empty. */

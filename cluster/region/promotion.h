@@ -33,6 +33,7 @@ enum promotion_op {
 struct promotion_event {
     enum promotion_op op;
     bool force;          /* PLAN, PROMOTE, ABORT */
+    bool is_rehearsal;   /* this node runs on a disposable copy, which production never hears */
     struct slice region; /* SWITCHOVER: the region that is to become active */
     msec_t timeout_ms;   /* SWITCHOVER: the longest pause of writes; 0 stands for PROMOTION_TIMEOUT_MS */
 };

@@ -57,7 +57,7 @@ struct attempt_peer {
 struct attempt {
     uint64_t number;
     enum promotion_phase phase;
-    bool is_switchover, is_plan, force;
+    bool is_switchover, is_plan, is_rehearsal, force;
     char region[CLUSTER_REGION_SIZE]; /* the one that is to become active */
     msec_t timeout_ms;
 

@@ -32,6 +32,7 @@ static enum err reply_text(struct call *c, cluster_service_reader *read)
 
 static enum err run(struct call *c, struct promotion_event command)
 {
+    command.is_rehearsal = rehearsal_is_on(c->node);
     if (!cluster_promotion_run(node_bus(c->node), &command, c->scratch))
         return reply_error(c, "%.*s", (int)c->scratch->size, (const char *)c->scratch->data);
     return command.op == PROMOTION_PLAN ? reply_verbatim(c, buf_slice(c->scratch)) : reply_ok(c);
