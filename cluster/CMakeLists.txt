@@ -85,6 +85,7 @@ room(cluster
         region/participant.c
         region/participant_report.c
         region/promotion_step.c
+        region/provisional.c
         region/release.c
         region/region_step.c
         region/removal.c

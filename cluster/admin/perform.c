@@ -116,10 +116,11 @@ enum err perform_step(const struct admin *a, const struct census *c, const struc
 
 /* ---- Settling ---- */
 
-/* No job waits for a standby node that is cut off. */
+/* No job waits for a standby node that is cut off, or that waits for the rest of its region. */
 static bool takes_part(const struct census *c, const struct census_node *n)
 {
-    return n->is_member && n->answered && !census_node_has_left(c, n) && !(n->row.is_standby && n->row.is_failed);
+    return n->is_member && n->answered && !census_node_has_left(c, n) && !(n->row.is_standby && n->row.is_failed) &&
+           !info_text_is(census_info(n), "region_adoption", "provisional");
 }
 
 static enum err check_report(const struct census *c, size_t index, bool all_answer)

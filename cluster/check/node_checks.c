@@ -52,13 +52,17 @@ void check_membership(struct inspection *in, const struct inspected *n)
     static const struct advice other_view = {FINDING_WARNING,
                                              "If this lasts, compare `CLUSTER NODES` on both nodes, and repair the network between their "
                                              "bus ports. `CLUSTER FORGET` removes a node that no longer exists."};
+    static const struct advice disowned = {FINDING_CRITICAL, "See \"Remove a standby or a lost region\" in docs/regions.md."};
     const char *seed = NET_ENDPOINT_TEXT(&in->census->nodes[in->census->seed].endpoint);
     const uint64_t known = info_text_number(n->info, "cluster_known_nodes");
     const size_t members = in->census->count - (n->seen->row.is_standby ? 0 : in->standby_count);
 
     if (info_text_is(n->info, "loading", "1") || (n->seen->row.is_standby && n->seen->row.is_failed))
         return;
-    if (in->census->kind == CENSUS_GROUP)
+    if (info_text_is(n->info, "region_adoption", "disowned"))
+        inspection_report(in, n, disowned,
+                          "The node has followed a promotion of nodes that its own region has removed, and serves nothing.");
+    else if (in->census->kind == CENSUS_GROUP && !info_text_is(n->info, "region_adoption", "provisional")) /* see check_standby_nodes */
         check_group_member(in, n);
     if (in->census->kind != CENSUS_CLUSTER)
         return;

@@ -54,7 +54,7 @@ void group_report(const struct cluster *c, struct group_report *out)
         .quorum = (record != NULL ? record->witness_count : group_config_size(&c->config.group, c->myself->region).nodes) / 2 + 1,
         .standby = node_is_standby(c->myself),
         .standby_is_unlisted = c->region->standby_fate != STANDBY_UNDECIDED && !c->region->standby_is_dormant,
-        .has_majority = record != NULL && quorum_is_present(c, record) && !c->region->is_disowned,
+        .has_majority = record != NULL && quorum_is_present(c, record) && c->region->adoption == ADOPTION_FINAL,
         .failing_over = switchover_is_running(c),
         .waiting_for = g->waiting_for,
     };

@@ -241,7 +241,7 @@ static unsigned own_flags(const struct cluster *c)
            (c->config.group.bootstrap ? HELLO_BOOTSTRAP : 0) | (serves ? HELLO_SERVES : 0) |
            (c->config.group.node_count > GROUP_NODES_MAX ? HELLO_LONG_LIST : 0) |
            (!node_is_standby(c->myself) && removal_has_standby(c) ? HELLO_REMOVED_STANDBY : 0) |
-           (c->region->is_disowned ? HELLO_DISOWNED : 0);
+           (region_is_disowned(c) ? HELLO_DISOWNED : 0);
 }
 
 /* Returns whether it has changed. */

@@ -259,8 +259,8 @@ static void explain_group(const struct cluster *c, struct buf *out)
         buf_append_str(out, "This node is not in group-nodes, and has been removed from the group. It can be stopped.");
         return;
     }
-    if (c->region->is_disowned) {
-        buf_append_str(out, REGION_DISOWNED_TEXT);
+    if (c->region->adoption != ADOPTION_FINAL) {
+        buf_append_str(out, region_is_disowned(c) ? REGION_DISOWNED_TEXT : REGION_PROVISIONAL_TEXT);
         return;
     }
     if (region_awaits_list(c)) {

@@ -29,6 +29,7 @@
 #include "cluster/region/region_step.h"
 #include "cluster/region/removal.h"
 #include "cluster/region/standby.h"
+#include "cluster/region/provisional.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -197,12 +198,14 @@ static void replace_activation(struct cluster *c, struct activation *a, msec_t c
 static void enter_generation(struct cluster *c, struct activation *a, msec_t committed_at)
 {
     bool takes_roles = !cluster_is_group(c) && !is_newcomer(c) && !is_restored_shard(c, a); /* in a group, the record gives the roles */
+    const bool is_vouched = c->yielded || (cluster_is_group(c) ? c->generation == 0 && c->config.group.live_sets > 0 : is_newcomer(c));
 
     epoch_see(c, a->epoch + a->shard_count);
     place_unnamed_nodes(c, a);
     replace_activation(c, a, committed_at);
     c->region->entered_at = c->now;
     region_on_generation(c); /* a new record may be saved at once, and nodes.conf must not show the attempt as undecided then */
+    provisional_on_generation(c, is_vouched);
     forget_elections(c);
     if (takes_roles)
         take_roles(c);
@@ -223,6 +226,7 @@ void adoption_reset(struct cluster *c)
     replace_activation(c, &(struct activation){0}, 0);
     c->region->displaced = false;
     region_on_generation(c);
+    provisional_on_generation(c, true);
 }
 
 /* ---- The bus ---- */
@@ -231,7 +235,7 @@ void adoption_offer(struct cluster *c, const struct link *l)
 {
     struct buf text = {0};
 
-    if (c->region->is_disowned)
+    if (region_is_disowned(c))
         return;
     buf_append_format(&text, "%" PRId64 " ", c->now - c->region->committed_at);
     activation_print(&c->region->activation, &text);
@@ -344,24 +348,6 @@ static bool has_authority(struct cluster *c, const char *sender, uint64_t genera
     return false;
 }
 
-/* Rule R6. */
-static void tell_of_refusal(struct cluster *c, const char *sender)
-{
-    const struct node *n = node_find(c, sender);
-
-    if (!node_is_standby(c->myself) && removal_is_member(c, sender) && !node_is_standby(n))
-        message_send_region(c, n->out, REGION_MESSAGE_REFUSAL, SLICE_LITERAL(""));
-}
-
-void adoption_on_refusal(struct cluster *c, const struct node *sender, const struct codec_header *h)
-{
-    if (c->region->is_disowned || !node_is_standby(c->myself) || h->generation == 0 || h->generation >= c->generation ||
-        strcmp(h->region, c->myself->region) != 0)
-        return;
-    c->region->is_disowned = c->state_due = true;
-    action_log(c, LOG_WARNING, "Node %.40s refuses the promotion. " REGION_DISOWNED_TEXT, sender->id);
-}
-
 static bool trusts_activation(struct cluster *c, const char *sender, const struct activation *a)
 {
     struct authors authors = {0};
@@ -374,7 +360,7 @@ static bool trusts_activation(struct cluster *c, const char *sender, const struc
             count_author(c, a->shards[i].master, &authors);
     if (has_authority(c, sender, a->generation, authors, node_find(c, sender) != NULL))
         return true;
-    tell_of_refusal(c, sender);
+    provisional_send_refusal(c, sender);
     return false;
 }
 

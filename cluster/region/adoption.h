@@ -18,9 +18,6 @@ void adoption_offer(struct cluster *c, const struct link *l);
 /* The body of a REGION_MESSAGE_ACTIVATION from any sender. */
 void adoption_on_message(struct cluster *c, const struct codec_header *h, struct slice bytes);
 
-/* A REGION_MESSAGE_REFUSAL from a member. */
-void adoption_on_refusal(struct cluster *c, const struct node *sender, const struct codec_header *h);
-
 /* In a group: whether the record in this sender's hello or message may replace this node's. */
 bool adoption_trusts_record(struct cluster *c, const char *sender, const struct sync_record *record);
 

@@ -12,6 +12,7 @@ enum {
     REGION_BUG_STANDBY_STANDS = 1 << 1,        /* a standby node stands for election, and gets votes */
     REGION_BUG_SURPLUS_KEPT = 1 << 2,          /* a new master keeps the keys of slots that it was not given */
     REGION_BUG_REMOVAL_FORGOTTEN = 1 << 3,     /* nobody remembers that a node was removed */
+    REGION_BUG_ADOPTION_FINAL = 1 << 4,        /* a node leads clients to a promotion of which its own region has not heard */
 };
 
 /* CLUSTER_EVENT_REGION. Exactly one member is set. It is borrowed during the step. */
@@ -34,13 +35,17 @@ struct region_action {
     const struct promotion_action *promotion;
 };
 
+/* See provisional.c. */
+enum adoption_state { ADOPTION_FINAL, ADOPTION_PROVISIONAL, ADOPTION_DISOWNED };
+
 struct region_status {
     uint64_t generation;              /* 0: no region is active yet */
     char name[CLUSTER_REGION_SIZE];   /* this node's region, or "" */
     char active[CLUSTER_REGION_SIZE]; /* "" in generation 0 */
     bool standby;                     /* this node is a standby node */
-    unsigned standby_nodes;           /* in the whole cluster, this node included */
-    unsigned standby_copies;          /* those of them that replicate this node's shard, whether they are up or not */
+    enum adoption_state adoption;
+    unsigned standby_nodes;  /* in the whole cluster, this node included */
+    unsigned standby_copies; /* those of them that replicate this node's shard, whether they are up or not */
     /* The name of a group's standby that is unlisted and silent, or "". Its nodes are counted above, because it may be promoted. */
     char dormant[CLUSTER_REGION_SIZE];
     bool has_removed_standby;           /* the region is known to have removed a standby node at some time */

@@ -61,9 +61,10 @@ struct region_state {
     msec_t warned_at;              /* of the last activation that was refused */
     struct buf deferred;           /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
-    bool is_disowned;         /* this node has adopted a promotion, but another node of its region refuses it */
-    bool standby_is_unlisted; /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
-    bool standby_is_dormant;  /* and that standby has fallen silent */
+    enum adoption_state adoption;
+    unsigned sets_at_adoption; /* group_config.live_sets when this process entered the generation */
+    bool standby_is_unlisted;  /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
+    bool standby_is_dormant;   /* and that standby has fallen silent */
     enum standby_fate standby_fate;
     struct expected_standby expected;
 
@@ -72,7 +73,12 @@ struct region_state {
 
 #define REGION_DISOWNED_TEXT                                                                                                               \
     "This node has followed a promotion of nodes that its own region has removed, and serves nothing. Stop it, empty its directory, and "  \
-    "add it again. If the promoted region has the clients' data, stop the other nodes of this region instead, and restart this one."
+    "bring it back with cairn-cluster add in a group, or replace in a cluster. If the promoted region has the clients' data, stop the "    \
+    "other nodes of this region instead, and restart this one."
+
+#define REGION_PROVISIONAL_TEXT                                                                                                            \
+    "This node follows the other region, but leads no clients there until most nodes of its own region do so too. Start them, or replace " \
+    "those that are gone for good."
 
 /* The name of the active region; "" in generation 0. */
 static inline const char *region_active(const struct cluster *c)
@@ -85,10 +91,15 @@ static inline bool region_awaits_list(const struct cluster *c)
     return c->region->standby_fate == STANDBY_PROMOTED;
 }
 
+static inline bool region_is_disowned(const struct cluster *c)
+{
+    return c->region->adoption == ADOPTION_DISOWNED;
+}
+
 /* Whether this node cannot tell which region is active. It serves nothing meanwhile. */
 static inline bool region_is_undecided(const struct cluster *c)
 {
-    return c->region->deferred.size > 0 || region_awaits_list(c) || c->region->is_disowned;
+    return c->region->deferred.size > 0 || region_awaits_list(c) || c->region->adoption != ADOPTION_FINAL;
 }
 
 static inline bool region_has_bug(const struct cluster *c, unsigned bug)

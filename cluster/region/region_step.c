@@ -16,6 +16,7 @@
 #include "cluster/region/promotion_step.h"
 #include "cluster/region/removal.h"
 #include "cluster/region/standby.h"
+#include "cluster/region/provisional.h"
 
 struct region_state *region_state_new(const struct cluster_options *options)
 {
@@ -50,6 +51,8 @@ void region_print(const struct cluster *c, struct buf *out)
     activation_print(&c->region->activation, out);
     if (c->region->displaced)
         buf_append_str(out, " displaced 1");
+    if (c->region->adoption != ADOPTION_FINAL)
+        buf_append_str(out, " provisional 1");
     if (c->region->standby_fate != STANDBY_UNDECIDED)
         buf_append_format(out, " unlistedStandby %d", c->region->standby_fate);
     if (!removal_has_any_standby(c))
@@ -81,6 +84,9 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
         *good = c->generation > 0;
     } else if (slice_equal(name, SLICE_LITERAL("displaced"))) {
         *good = c->region->displaced = c->generation > 1 && slice_equal(text, SLICE_LITERAL("1"));
+    } else if (slice_equal(name, SLICE_LITERAL("provisional"))) {
+        c->region->adoption = ADOPTION_PROVISIONAL;
+        *good = c->generation > 1;
     } else if (slice_equal(name, SLICE_LITERAL("unlistedStandby"))) {
         c->region->standby_fate = slice_equal(text, SLICE_LITERAL("2")) ? STANDBY_PROMOTED : STANDBY_KEPT;
         *good = cluster_is_group(c) && c->generation > 0;
@@ -134,7 +140,7 @@ void region_on_message(struct cluster *c, struct node *sender, const struct link
     if (message->kind == REGION_MESSAGE_REMOVALS && region_accepts(c, h))
         removal_on_message(c, sender, message->bytes);
     if (message->kind == REGION_MESSAGE_REFUSAL)
-        adoption_on_refusal(c, sender, h);
+        provisional_on_refusal(c, sender, h);
     if (message->kind == REGION_MESSAGE_PROMOTION)
         promotion_on_message(c, sender, l, message->bytes);
 }
@@ -145,7 +151,6 @@ void region_on_generation(struct cluster *c)
     holder_on_generation(c);
     removal_on_generation(c);
     c->region->move_at = 0;
-    c->region->is_disowned = false;
 }
 
 /* ---- The step ---- */
@@ -155,6 +160,7 @@ void region_run(struct cluster *c, enum cluster_event_type type)
     if (type == CLUSTER_EVENT_START && (c->generation > 0 || c->myself->region[0] != '\0'))
         c->region->reported.generation = UINT64_MAX; /* the driver may have read a status that the start changes */
     adoption_run(c);
+    provisional_review(c);
     if (type == CLUSTER_EVENT_TICK || c->map_due)
         standby_review(c, type == CLUSTER_EVENT_START || type == CLUSTER_EVENT_CONFIG);
     if (c->map_due)
@@ -190,6 +196,7 @@ struct region_status region_status(const struct cluster *c)
     struct region_status status = {
         .generation = c->generation,
         .standby = node_is_standby(c->myself),
+        .adoption = c->region->adoption,
         .standby_nodes = c->standby_count,
         .standby_copies = standby_copies(c),
         .has_removed_standby = removal_has_any_standby(c),
@@ -217,7 +224,7 @@ void region_report(struct cluster *c)
     if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies &&
         strcmp(status.dormant, last->dormant) == 0 && status.expects_standby == last->expects_standby &&
         status.removal_is_unconfirmed == last->removal_is_unconfirmed && strcmp(status.expected, last->expected) == 0 &&
-        status.has_removed_standby == last->has_removed_standby)
+        status.has_removed_standby == last->has_removed_standby && status.adoption == last->adoption)
         return;
     if (!is_same_role(&status, last) && status.generation > 0)
         action_log(c, LOG_NOTICE, "Region %s is active in generation %" PRIu64 ". This node is %s", status.active, status.generation,

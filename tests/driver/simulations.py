@@ -202,7 +202,7 @@ RUNS = [
     *_planted("--group", 2000, GROUP_PLANTS),
     *_planted("--regions", 300, REGION_PLANTS),
     *_planted("--regions --group", 300, SWITCHOVER_PLANTS),
-    *_planted("--regions", 300, ["removal_forgotten"]),
+    *_planted("--regions", 300, ["removal_forgotten", "adoption_final"]),
     *_planted("--sync --clones", 2000, CLONE_PLANTS),
     *_planted("--last-copy", 2000, [1, 2, 4]),
     *_planted("--sync", 10000, SYNC_PLANTS),

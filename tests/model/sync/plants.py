@@ -110,6 +110,7 @@ PLANTS = {
     "replica_ignored": Plant("snapshots", 8, "a master resumes although its replica has more of its log"),
     "removal_forgotten": Plant("authority", "R1", "nobody remembers that a node was removed"),
     "adopts_at_start": Plant("authority", "R4", "a node that starts adopts an activation before it has heard its own region"),
+    "adoption_final": Plant("authority", "R8", "a node leads clients to a promotion of which its own region has not heard"),
     "known_senders_only": Plant("authority", "R3", "only a known node can deliver an activation"),
     "absent_kept": Plant("rewind", 16, "a key that the master does not have stays"),
     "values_later": Plant("rewind", 16, "the values are read later than the position of the view"),

@@ -420,6 +420,27 @@ static void remove_region_at(struct scene *scene, unsigned node)
     grouping_give_list(scene, node);
 }
 
+/* The node has missed the removal, and reaches only the removed region for longer than it waits for its own. */
+static void return_alone(struct scene *scene, unsigned stray, const struct generation *production)
+{
+    enum { ALONE_MS = 15000, LOOK_MS = 100 };
+
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (regions_of(scene, i) == production->region && i != stray)
+            turmoil_lose(scene, i);
+    scene->regions.turmoil.lost &= ~(1U << stray);
+    scene->regions.turmoil.is_severed = false;
+    turmoil_end(scene);
+    for (msec_t passed = 0; passed < ALONE_MS && !scene->checker.failed; passed += LOOK_MS) {
+        if (passed == ALONE_MS - 2000 && scene_one_in(scene, 2))
+            world_restart(scene->world, stray);
+        history_run_for(scene, LOOK_MS);
+        if (server_is_up(&scene->servers[stray]) && scene->regions.audit.saved[stray] != production &&
+            server_core(&scene->servers[stray])->ok)
+            checker_fail(&scene->checker, "node %u leads clients to a region that was removed", stray);
+    }
+}
+
 /*
  * The standby is cut off, promoted for a test and removed, while one node of production may be down. Then the link returns. This ends the
  * history, because there is no standby afterwards.
@@ -428,6 +449,7 @@ static void play_abandoned_promotion(struct scene *scene)
 {
     struct generation *production;
     unsigned absent;
+    bool strays;
 
     rest(scene);
     production = scene->regions.audit.newest;
@@ -448,12 +470,17 @@ static void play_abandoned_promotion(struct scene *scene)
     for (unsigned i = 0; i < scene->layout.nodes; i++)
         if (server_is_up(&scene->servers[i]) && scene_one_in(scene, 2))
             world_restart(scene->world, i);
+    strays = (scene->regions.turmoil.lost >> absent & 1) != 0 && scene_one_in(scene, 2);
+    if (strays)
+        return_alone(scene, absent, production);
     repair_all(scene);
     history_run_for(scene, 2 * scene->node_timeout_ms + QUIET_MS);
     for (unsigned i = 0; i < scene->layout.nodes; i++)
-        if (regions_of(scene, i) == production->region && scene->regions.audit.saved[i] != production)
+        if (regions_of(scene, i) == production->region && scene->regions.audit.saved[i] != production &&
+            !(strays && i == absent && !server_core(&scene->servers[i])->ok))
             checker_fail(&scene->checker, "a region that was removed has demoted node %u", i);
-    conditions_await(scene, "a removed region has returned", SETTLE_MS, conditions_serving);
+    if (scene->regions.audit.saved[absent] == production) /* otherwise a shard may lack its master until an operator has replaced it */
+        conditions_await(scene, "a removed region has returned", SETTLE_MS, conditions_serving);
 }
 
 void episodes_play(struct scene *scene)

@@ -66,6 +66,7 @@ static const struct plant plants[] = {
     {"copy_unannounced", .server_bug = SERVER_BUG_COPY_UNANNOUNCED},
     {"old_link_kept", .server_bug = SERVER_BUG_OLD_LINK_KEPT},
     {"removal_forgotten", .region_bugs = REGION_BUG_REMOVAL_FORGOTTEN},
+    {"adoption_final", .region_bugs = REGION_BUG_ADOPTION_FINAL},
     {"old_generation_counts", .region_bugs = REGION_BUG_OLD_GENERATION_COUNTS},
     {"standby_stands", .region_bugs = REGION_BUG_STANDBY_STANDS},
     {"surplus_kept", .region_bugs = REGION_BUG_SURPLUS_KEPT},

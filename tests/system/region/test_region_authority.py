@@ -101,12 +101,24 @@ def empty_node_joins_removed_region() -> None:
         wait_for_log(empty, "Region west is active")
         r.kill([*r.west, empty])
         saved = Path(empty.folder, "nodes.conf")  # as after a crash between the join and the activation
-        saved.write_text(re.sub(r" (activation|displaced|noStandbyRemoved|expectedStandby-\S*) \S+", "", saved.read_text()))
+        of_generation = r" (activation|displaced|provisional|noStandbyRemoved|expectedStandby-\S*) \S+"
+        saved.write_text(re.sub(of_generation, "", saved.read_text()))
         r.start(r.east)
         wait_until(lambda: any("Ignoring a promotion of removed" in node.log_tail(1000) for node in others), 60, "the east hears it")
         time.sleep(3)  # for the master to ask it as a witness
         wait_until(lambda: any(ask(node, "SET", "key", "later", "GET") == "east" for node in others), 60, "the east serves")
         equal({node.state()["region_active"] for node in others}, {"east"})
+
+
+def is_refused(node: RegionNode) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((node.host, node.proxy_port)) != 0
+
+
+def leads_nowhere(node: RegionNode) -> bool:
+    if node.proxy_port:
+        return is_refused(node) and "most nodes of its own region" in node.state()["group_waiting_for"]
+    return str(ask(node, "SET", "key", "lost")).startswith(("-CLUSTERDOWN", "-READONLY"))
 
 
 def follow_removed_region(r: Regions) -> RegionNode:
@@ -120,6 +132,11 @@ def follow_removed_region(r: Regions) -> RegionNode:
     r.kill(others)
     r.start([*r.west, stray])
     wait_for_log(stray, "Region west is active")
+    for _ in "before", "after a restart":
+        wait_field(stray, "master_link_status", "up")
+        equal(stray.state()["region_adoption"], "provisional")
+        true(leads_nowhere(stray), "it leads no client to the removed region")
+        stray.restart(kill=True)
     r.start(others)
     wait_for_log(stray, "that its own region has removed")
     wait_until(lambda: any(ask(node, "GET", "key") == "east" for node in others), 60, "the east serves")
@@ -129,12 +146,10 @@ def follow_removed_region(r: Regions) -> RegionNode:
 @test("a cluster's node that has followed a removed region stops redirecting clients to it when its own region answers", seconds=240)
 def disowned_in_cluster() -> None:
     with RegionCluster(shards=1, replicas=2) as r:
-        true("CLUSTERDOWN" in (text := str(ask(follow_removed_region(r), "SET", "key", "lost"))), text)
-
-
-def is_refused(node: RegionNode) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex((node.host, node.proxy_port)) != 0
+        stray = follow_removed_region(r)
+        true("CLUSTERDOWN" in (text := str(ask(stray, "SET", "key", "lost"))), text)
+        r.kill(r.west)
+        true("serves nothing" in (text := stray.tool("check", stray.address).stdout), text)
 
 
 @test("a group's node that has followed a removed region closes its proxy port when its own region answers", seconds=240)
@@ -188,6 +203,57 @@ def promoted_clones() -> None:
             wait_for_log(node, "Ignoring a process with the ID")
         write(r, "after")
         equal({node.state()["region_generation"] for node in r.east + originals}, {"1"})
+
+
+@test("the only survivor of the old region serves again once the nodes that are gone have been replaced", seconds=240)
+def lone_survivor() -> None:
+    for regions in RegionGroup, lambda: RegionCluster(shards=1, replicas=2):
+        with regions() as r:
+            gone = [node.address if isinstance(r, RegionGroup) else node.id for node in r.east[1:]]
+            promote_west(r)
+            survivor, master = r.east[0], r.masters()[0]
+            r.start([survivor])
+            wait_until(lambda: survivor.state().get("region_adoption") == "provisional", 60, "the survivor follows the west")
+            true("serves no clients" in (text := master.tool("check", master.address).stdout), text)
+            for old in gone:
+                new = r.new_node("east")
+                if isinstance(r, RegionGroup):
+                    new.options.update(group_bootstrap="no", group_nodes=[f"{node.region}/{node.address}" for node in r.nodes])
+                tool("replace", master.address, old, new.start().address)
+            wait_until(lambda: "region_adoption" not in survivor.state(), 60, "its adoption is final")
+            true(not str(ask(survivor, "GET", "key")).startswith("-CLUSTERDOWN"), "it serves")
+
+
+@test("clones of a whole standby are promoted only with --force, also after a restart, unlike a standby that has been seen to move")
+def clones_need_force() -> None:
+    with RegionCluster(shards=1) as r:
+        write(r, "before")
+        r.wait_caught_up()
+        (original,), (east,) = list(r.west), r.east
+        clone = r.new_node("west")
+        clone.folder = snapshot_of(original)
+        r.kill([original, east])
+        r.west.remove(original)
+        r.start([clone])
+        for _ in "before", "after a restart":
+            true("may be clones" in (text := tool("promote", clone.address, "--yes", status=1)), text)
+            clone.restart(kill=True)
+        tool("promote", clone.address, "--force", "--simulate")
+        r.start([east])
+        r.wait_caught_up()
+        r.kill([east])
+        tool("promote", clone.address, "--yes")
+
+
+@test("add takes in a group's node that was emptied and has lost the cluster-secret, at its old address", seconds=240)
+def emptied_without_secret() -> None:
+    with RegionGroup(cluster_secret="the-only-secret-of-this-group") as r:
+        master = r.masters()[0]
+        node = r.followers(master, r.east)[0]
+        node.wipe()
+        del node.options["cluster_secret"]
+        tool("add", master.address, node.start().address)
+        equal(node.state()["sync_is_member"], "1")
 
 
 @test("the old region becomes the standby of nodes that have replaced the promoted ones in its absence")

@@ -1,6 +1,7 @@
 /*
  * test_adoption.c - what an activation does to nodes that are present, late, new or unrelated.
  */
+#include "cluster/region/adoption.h"
 #include "sites.h"
 #include "tests/unit/suite.h"
 
@@ -91,6 +92,42 @@ START_TEST(adoption__a_region_that_was_forgotten_gives_way_too)
     sites_heal(&s);
     expect_roles(WEST, EAST, 2);
     ck_assert_uint_eq(sites_core(&s, WEST)->node_count, SHARDS);
+}
+END_TEST
+
+START_TEST(adoption__is_provisional_until_most_of_the_old_region_has_followed)
+{
+    promote_west(SHARDS);
+    for (unsigned i = 1; i < SHARDS; i++)
+        world_lose(s.world, EAST + i, WORLD_KILLED);
+    sites_heal(&s);
+    for (unsigned restarts = 0; restarts < 2; restarts++) {
+        ck_assert(sites_follows(&s, EAST, WEST) && !sites_core(&s, EAST)->ok);
+        world_restart(s.world, EAST);
+        sites_run(&s, SITES_SETTLE_MS);
+    }
+    world_restart(s.world, EAST + 1);
+    sites_run(&s, 3 * (msec_t)SITES_SETTLE_MS);
+    ck_assert(sites_core(&s, EAST)->ok && sites_core(&s, EAST + 1)->ok);
+}
+END_TEST
+
+/* The stranger may belong to a removed promotion with the same number, and the list of removed nodes has yet to arrive. */
+START_TEST(adoption__welcomes_no_stranger_during_its_first_node_timeout)
+{
+    struct codec_header stranger = {.sender = "0123456789012345678901234567890123456789", .region = "west"};
+    struct codec_extensions extensions = {.has_shard_id = true};
+    struct cluster *demoted = sites_core(&s, EAST);
+
+    memcpy(extensions.shard_id, self(EAST)->shard_id, sizeof extensions.shard_id);
+    sites_activate(&s, WEST, SHARDS);
+    sites_run(&s, 2 * (msec_t)CLUSTER_TICK_MS);
+    for (unsigned i = 0; i < SHARDS; i++)
+        world_lose(s.world, WEST + i, WORLD_KILLED);
+    sites_run(&s, 2 * (msec_t)CLUSTER_TICK_MS);
+    ck_assert(node_is_standby(demoted->myself) && !adoption_welcomes(demoted, &stranger, &extensions));
+    sites_run(&s, SITES_TIMEOUT_MS);
+    ck_assert(adoption_welcomes(demoted, &stranger, &extensions));
 }
 END_TEST
 
@@ -258,6 +295,8 @@ int main(void)
     tcase_add_test(tests, adoption__a_new_master_does_not_serve_alone);
     tcase_add_test(tests, adoption__the_old_region_gives_way_whatever_its_epochs_are);
     tcase_add_test(tests, adoption__a_region_that_was_forgotten_gives_way_too);
+    tcase_add_test(tests, adoption__is_provisional_until_most_of_the_old_region_has_followed);
+    tcase_add_test(tests, adoption__welcomes_no_stranger_during_its_first_node_timeout);
     tcase_add_test(tests, adoption__a_new_master_drops_only_the_slots_that_it_was_not_given);
     tcase_add_loop_test(tests, adoption__a_node_may_skip_generations, 0, 2);
     tcase_add_test(tests, adoption__a_master_that_was_replaced_before_it_adopted_never_serves);
