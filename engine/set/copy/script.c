@@ -3,9 +3,9 @@
  */
 #include "engine/set/copy/script.h"
 
+#include "base/alloc.h"
 #include "base/array.h"
 #include "base/check.h"
-#include "engine/set/object/grow.h"
 
 #include <stdlib.h>
 
@@ -71,7 +71,7 @@ size_t script_key(struct script *s, slot_t slot)
     if (s->open && (s->frames[s->frame_count - 1].slot != slot || is_full(s, &s->frames[s->frame_count - 1])))
         script_end(s);
     if (!s->open) {
-        GROW(s->frames, s->frame_count, s->frame_capacity, 64);
+        ALLOC_GROW(s->frames, s->frame_count, s->frame_capacity, 64);
         s->frames[s->frame_count++] = (struct script_frame){.slot = slot, .text_at = s->text.size, .effect_first = s->effect_count};
         s->open = true;
         add_mark(s, MULTI_TEXT);

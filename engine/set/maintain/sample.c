@@ -11,10 +11,10 @@
  */
 #include "engine/set/maintain/sample.h"
 
+#include "base/alloc.h"
 #include "base/log.h"
 #include "engine/key/record.h"
 #include "engine/set/cache/key_index.h"
-#include "engine/set/object/grow.h"
 
 #include <stdlib.h>
 
@@ -62,7 +62,7 @@ static uint64_t rank_of(struct sample *v, uint32_t usage, msec_t expire_ms)
 
 static struct candidate *offer(struct sample *v, const struct visit *at, struct slice key)
 {
-    GROW(v->list, v->count, v->capacity, 256);
+    ALLOC_GROW(v->list, v->count, v->capacity, 256);
     v->list[v->count] = (struct candidate){.key_at = v->keys.size, .key_size = key.size, .db = at->db, .slot = at->number};
     buf_append_slice(&v->keys, key);
     return &v->list[v->count++];

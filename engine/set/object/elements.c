@@ -12,7 +12,6 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/placement.h"
-#include "engine/set/object/grow.h"
 #include "engine/set/object/region.h"
 #include "engine/set/object/score_window.h"
 
@@ -350,7 +349,7 @@ static bool clean(const struct elements *e, const struct element *el)
 
 static void push(struct element ***list, size_t *count, size_t *capacity, struct element *el)
 {
-    GROW(*list, *count, *capacity, 16);
+    ALLOC_GROW(*list, *count, *capacity, 16);
     (*list)[(*count)++] = el;
 }
 

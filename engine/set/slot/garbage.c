@@ -4,7 +4,6 @@
 #include "engine/set/slot/garbage.h"
 
 #include "base/alloc.h"
-#include "engine/set/object/grow.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -33,7 +32,7 @@ void garbage_queue_free(struct garbage_queue *q)
 void garbage_add(struct garbage_queue *q, const struct garbage *g)
 {
     pthread_mutex_lock(&q->lock);
-    GROW(q->list, q->count, q->capacity, 64);
+    ALLOC_GROW(q->list, q->count, q->capacity, 64);
     q->list[q->count++] = *g;
     pthread_mutex_unlock(&q->lock);
 }

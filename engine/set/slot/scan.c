@@ -19,7 +19,6 @@
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/object/grow.h"
 #include "engine/set/slot/shared.h"
 
 #include <stdlib.h>
@@ -48,7 +47,7 @@ struct page {
 
 static void page_add(struct page *p, struct obj *o, bool owned)
 {
-    GROW(p->keys, p->count, p->capacity, 64);
+    ALLOC_GROW(p->keys, p->count, p->capacity, 64);
     p->keys[p->count++] = (struct page_key){o, o->hash, owned};
 }
 

@@ -5,10 +5,10 @@
  */
 #include "engine/set/txn/rows/rows_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
-#include "engine/set/object/grow.h"
 #include "engine/set/slot/garbage.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/commit.h"
@@ -107,13 +107,13 @@ static void drop_later(struct txn *t, struct elements *e)
         elements_drop(e);
         return;
     }
-    GROW(t->changes.dropped, t->changes.dropped_count, t->changes.dropped_capacity, 4);
+    ALLOC_GROW(t->changes.dropped, t->changes.dropped_count, t->changes.dropped_capacity, 4);
     t->changes.dropped[t->changes.dropped_count++] = e;
 }
 
 void txn_garbage_add(struct txn *t, const struct garbage *g)
 {
-    GROW(t->changes.garbage, t->changes.garbage_count, t->changes.garbage_capacity, 4);
+    ALLOC_GROW(t->changes.garbage, t->changes.garbage_count, t->changes.garbage_capacity, 4);
     t->changes.garbage[t->changes.garbage_count++] = *g;
 }
 

@@ -12,7 +12,7 @@
  */
 #include "engine/set/txn/txn_priv.h"
 
-#include "engine/set/object/grow.h"
+#include "base/alloc.h"
 #include "engine/set/slot/counts.h"
 #include "engine/set/writer/reclaim_saved.h"
 #include "engine/set/writer/transfer.h"
@@ -24,7 +24,7 @@ static struct replacement *replacement_add(struct txn *t, struct replacement r, 
     check(t->locks.stops_writer && t->locks.slot_count == SLOTS && !t->options.replay && t->changes.unbound == t->changes.touched_count &&
           !transfers_exist(t->set));
     parcels_deliver_locked(t->set);
-    GROW(t->replacements.list, t->replacements.count, t->replacements.capacity, 4);
+    ALLOC_GROW(t->replacements.list, t->replacements.count, t->replacements.capacity, 4);
     if (t->replacements.count == 0)
         atomic_fetch_add(&t->set->databases.replacing, 1);
     txn_node_effect(t, r.kind, r.a, text);

@@ -20,8 +20,8 @@
  */
 #include "engine/set/txn/txn_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
-#include "engine/set/object/grow.h"
 #include "engine/set/txn/bounds.h"
 
 #include <stdlib.h>
@@ -74,7 +74,7 @@ void txn_wave_end(struct txn *w)
 void txn_lane_begin(struct txn *t, const struct txn_options *options)
 {
     check(t->locks.slot_count == 0 && !t->locks.gate_held && options->follow && options->may_wait);
-    GROW(t->locks.slots, 0, t->locks.slot_capacity, 1);
+    ALLOC_GROW(t->locks.slots, 0, t->locks.slot_capacity, 1);
     txn_start(t, options);
     t->locks.lent = t->locks.gate_held = true;
 }
@@ -110,7 +110,7 @@ void txn_lane_frame(struct txn *t, struct slice stream, unsigned db)
     struct slice text;
 
     check(t->locks.lent && t->changes.unbound == t->changes.touched_count && !t->command_changed);
-    GROW(t->lane.frames, t->lane.frame_count, t->lane.frame_capacity, 64);
+    ALLOC_GROW(t->lane.frames, t->lane.frame_count, t->lane.frame_capacity, 64);
     txn_follow(t, stream, db);
     f = &t->lane.frames[t->lane.frame_count++];
     *f = (struct lane_frame){

@@ -11,7 +11,6 @@
 #include "base/prefetch.h"
 #include "base/spool.h"
 #include "engine/key/row.h"
-#include "engine/set/object/grow.h"
 #include "engine/set/writer/rank_tree.h"
 
 #include <stdlib.h>
@@ -90,7 +89,7 @@ void flight_add_copy(struct flight *f, struct slice key, struct slice value, boo
     uint32_t order;
 
     memcpy(&order, key.data + sizeof(slot_t), sizeof order);
-    GROW(f->rows, f->row_count, f->row_capacity, ITEMS_MIN);
+    ALLOC_GROW(f->rows, f->row_count, f->row_capacity, ITEMS_MIN);
     f->rows[f->row_count++] = (struct flight_row){.key_at = f->arena.size, .key_size = (uint32_t)key.size,
                                                   .value_size = (uint32_t)value.size, .order = __builtin_bswap32(order), .tomb = tomb};
     if (value.size < SPOOL_LARGE_BYTES || value.size <= f->arena.capacity) /* a row that is longer than a whole piece may be spooled */
@@ -126,11 +125,11 @@ void flight_add_object(struct flight *f, struct obj *o, slot_t slot)
     struct elements *e = obj_elements(o);
     struct elements_flight *flight;
 
-    GROW(f->objects, f->object_count, f->object_capacity, ITEMS_MIN);
+    ALLOC_GROW(f->objects, f->object_count, f->object_capacity, ITEMS_MIN);
     f->objects[f->object_count++] = (struct flown){o, obj_due_ms(o), slot};
     if (e == NULL || e->change_count == 0)
         return;
-    GROW(f->elements, f->elements_count, f->elements_capacity, ITEMS_MIN);
+    ALLOC_GROW(f->elements, f->elements_count, f->elements_capacity, ITEMS_MIN);
     flight = &f->elements[f->elements_count++];
     *flight = (struct elements_flight){.slot = slot, .type = o->type, .id = obj_big_get(o).id, .members = obj_count(o)};
     f->unordered |= row_id_is_moved(flight->id);
@@ -247,7 +246,7 @@ static void add_sorted(struct flight *f, size_t elements, size_t count, bool sco
     for (size_t i = 0; i < count; i++) {
         bool old = rank_change_goes(&f->sort[i]);
 
-        GROW(f->rows, f->row_count, f->row_capacity, ITEMS_MIN);
+        ALLOC_GROW(f->rows, f->row_count, f->row_capacity, ITEMS_MIN);
         f->rows[f->row_count++] =
             (struct flight_row){.element = rank_change_element(&f->sort[i]),
                                 .elements = (uint32_t)elements, .of_element = true,
@@ -265,7 +264,7 @@ static void add_elements(struct flight *f, size_t elements)
 
         f->sort[i] = rank_change_of(number_of(flight, el), el, false);
         if (el->tomb) {
-            GROW(flight->tombs, flight->tomb_count, flight->tomb_capacity, ITEMS_MIN);
+            ALLOC_GROW(flight->tombs, flight->tomb_count, flight->tomb_capacity, ITEMS_MIN);
             flight->tombs[flight->tomb_count++] = el;
         }
     }
@@ -332,7 +331,7 @@ void flight_finish(struct set *s, struct flight *f, size_t first)
     for (size_t i = 0; i < small; i++) {
         if (i == before)
             add_all_scores(s, f, from);
-        GROW(f->rows, f->row_count, f->row_capacity, ITEMS_MIN);
+        ALLOC_GROW(f->rows, f->row_count, f->row_capacity, ITEMS_MIN);
         f->rows[f->row_count++] = copies[i];
     }
     if (before == small)
