@@ -336,7 +336,8 @@ void stock_watch(struct stock *k, slot_t slot)
 
 /*
  * Rule 4 of update.c: its replica took the slot from node i by an election, and by a greater epoch it went on to another shard. What came
- * back cannot tell this from an operator's doing, so it keeps its keys, marked. Whatever is safe must be at the owner.
+ * back cannot tell this from an operator's doing, so it keeps its keys, marked. Whatever is safe must be at the owner. The node may still
+ * own other slots, which it had claimed in a move that its replica did not see end.
  */
 static bool is_for_operator(const struct stock *k, unsigned i, unsigned at)
 {
@@ -346,7 +347,7 @@ static bool is_for_operator(const struct stock *k, unsigned i, unsigned at)
     int owner = owner_of(k, k->slots[at]);
 
     return to != NULL && to == core->owner[k->slots[at]] && core->migrating[k->slots[at]] == NULL && node_is_master(core->myself) &&
-           core->myself->slot_count == 0 && n->slots[at].count > 0 && !node_same_shard(to, core->myself) &&
+           n->slots[at].count > 0 && !node_same_shard(to, core->myself) &&
            n->replaced[at] > n->owned[at] && to->config_epoch > n->replaced[at] &&
            owner >= 0 && strcmp(node_at(k, (unsigned)owner)->id, to->id) == 0 && contains(&k->nodes[owner].slots[at], &k->safe[at]);
 }
