@@ -53,7 +53,7 @@ static bool region_has_followed(const struct cluster *c)
     return 2 * followers > (listed > 0 ? listed : known);
 }
 
-/* A group's list that an operator has set since is not an old one. Without that exception, a lost region could not be replaced node by node. */
+/* A group's list that an operator has set since is not an old one. Otherwise a lost region could not be replaced node by node. */
 void provisional_review(struct cluster *c)
 {
     if (c->region->adoption != ADOPTION_PROVISIONAL)
