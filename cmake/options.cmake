@@ -16,8 +16,10 @@ set(CMAKE_C_FLAGS_RELEASE "${CAIRN_OPTIMIZE}")
 set(CMAKE_CXX_FLAGS_RELEASE "${CAIRN_OPTIMIZE}")
 
 # RocksDB is linked statically into every program, which takes GNU ld three to ten seconds of processor time each.
-find_program(MOLD mold)
-if(MOLD AND NOT CMAKE_CROSSCOMPILING)
+# Some versions of mold, such as that of Debian 13, cannot read a linker script of GCC 16.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=mold CAIRN_MOLD_WORKS)
+if(CAIRN_MOLD_WORKS AND NOT CMAKE_CROSSCOMPILING)
     add_link_options(-fuse-ld=mold)
 endif()
 
