@@ -144,7 +144,7 @@ static bool is_covered(struct draft *d, struct draft_shard *s, struct draft_node
     if (s->placed != NULL)
         return draft_hold(d, PLAN_WAIT, s->placed, "Node %s has no complete standby copy yet.", draft_name(d, s->placed));
     return draft_hold(d, PLAN_REFUSED, without,
-                      "Without %s, the shard of %s would have no standby copy. Replace the node, or remove the whole region.",
+                      "Without %s, the shard of %s would have no standby copy. Add a standby node first, or remove the whole region.",
                       draft_name(d, without), draft_name(d, s->master));
 }
 

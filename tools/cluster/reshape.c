@@ -168,9 +168,9 @@ static enum err find_predecessor(const struct census *c, const char *name, size_
             found++;
         }
     }
-    if (found > 1)
+    if (found > 1 && !c->nodes[successor].row.is_standby) /* standby nodes move to the shards that need them, so any one will do */
         return err_set(ERR_INVALID, "%s: several members have lost their address, so give the ID that check shows", name);
-    return found == 1 ? OK : e;
+    return found > 0 ? OK : e;
 }
 
 static bool is_alone(const struct reshape *r, const char *name)
