@@ -143,6 +143,8 @@ bool cluster_is_unheard(const struct cluster *c)
 
     if (resign_is_fenced(c) || c->yielded || !identity_may_act(c) || (!c->ok && record != NULL && is_cut_off(c, record)))
         return true;
+    if (region_is_undecided(c) && !node_is_standby(c->myself))
+        return true;
     return !c->ok && (c->failover->ok_from == 0 || c->now < c->failover->ok_from || !state_is_heard(c) || cluster_data_lost(c));
 }
 
