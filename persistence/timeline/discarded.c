@@ -3,6 +3,7 @@
  */
 #include "persistence/timeline/discarded.h"
 
+#include "persistence/frame.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
 
@@ -49,25 +50,52 @@ static bool backup_refutes(const struct catalog *c, const struct catalog_backup 
     return b->damage == NULL;
 }
 
+/* Whether the log of a witness of an older generation has gone on to that position, from the one at which the promoted node left it. */
+static bool passes_fork(const struct catalog *c, size_t witness, lsn_t position, size_t promoted)
+{
+    const struct catalog_history *w = &c->histories[witness], *h = &c->histories[promoted], *first = first_master(c, h);
+    lsn_t end;
+
+    return first->parent != CATALOG_NONE && w->owner == h->owner && generations_differ(w, h) && position > first->fork &&
+           catalog_descends(c, witness, first->parent, &end) && end >= first->fork;
+}
+
 /*
- * A standby can also be promoted after its removal, so the times prove nothing. The log does: it has gone on from the very position at
- * which the promoted node left it to a backup without a standby. A standby that was added later would have the backup's position too.
+ * A standby can also be promoted after its removal, so the time of the promotion proves nothing. The log does: it has gone on from the fork
+ * to a backup without a standby. A standby that was added later would have the backup's position too.
  */
 static bool was_removed_before(const struct catalog *c, const struct catalog_backup *b, size_t promoted)
 {
-    const struct catalog_history *h = &c->histories[promoted], *first = first_master(c, h);
-
-    if (b->damage != NULL || !b->settings.has_removed_standby || first->parent == CATALOG_NONE)
-        return false;
-    for (size_t i = 0; i < b->manifest.count; i++) {
-        const struct catalog_history *w = &c->histories[b->histories[i]];
-        lsn_t end;
-
-        if (w->owner == h->owner && generations_differ(w, h) && catalog_descends(c, b->histories[i], first->parent, &end) &&
-            end >= first->fork && b->manifest.nodes[i].position > first->fork)
+    for (size_t i = 0; b->damage == NULL && b->settings.has_removed_standby && i < b->manifest.count; i++)
+        if (passes_fork(c, b->histories[i], b->manifest.nodes[i].position, promoted))
             return true;
-    }
     return false;
+}
+
+struct frame_after {
+    lsn_t position;
+    msec_t time_ms; /* of the first frame from that position on */
+};
+
+static bool look_for_frame(void *context, const struct frame *f)
+{
+    struct frame_after *s = context;
+
+    if (f->head.start >= s->position)
+        s->time_ms = f->head.time_ms;
+    return f->head.start < s->position;
+}
+
+/* The same by the archive: its master had logged a frame that the promoted node lacks before it confirmed the removal. */
+static bool was_removed_in(const struct catalog *c, const struct catalog_run *r, size_t promoted)
+{
+    struct frame_after s = {.position = first_master(c, &c->histories[promoted])->fork, .time_ms = INT64_MAX};
+
+    if (r->notes.generation.confirmed_ms <= ARCHIVE_CONFIRMED_NEVER || !passes_fork(c, r->history, r->run.reached, promoted))
+        return false;
+    if (catalog_frames(c, r, s.position > r->first ? s.position : r->first, look_for_frame, &s) != OK)
+        err_clear(); /* damage spoils only the restores that need the segment */
+    return s.time_ms <= r->notes.generation.confirmed_ms;
 }
 
 /*
@@ -118,7 +146,7 @@ static bool is_refuted(const struct catalog *c, size_t promoted)
     for (size_t i = 0; i < c->backup_count && !refuted; i++)
         refuted = backup_refutes(c, &c->backups[i], promoted) || was_removed_before(c, &c->backups[i], promoted);
     for (size_t i = 0; i < c->run_count && !refuted; i++)
-        refuted = run_refutes(c, &c->runs[i], promoted);
+        refuted = run_refutes(c, &c->runs[i], promoted) || was_removed_in(c, &c->runs[i], promoted);
     return refuted;
 }
 

@@ -314,6 +314,20 @@ def _() -> None:
             equal(keys(repository), "new old")
 
 
+@test("latest needs --owner if a standby is promoted whose removal only the archive of a stopped production shows", seconds=400)
+def _() -> None:
+    for regions in RegionGroup, lambda **options: RegionCluster(shards=2, **options):
+        with regions(**archiving(repository := Repository())) as r:
+            remove_stopped_west(r, repository)
+            wait_archived(r)
+            lose_active_region(r)
+            write(r, "test")
+            wait_archived(r)
+        text = repository.run("export", "--until=latest", "latest", temporary_folder() + "/dump.rdb", status=1)
+        true("choose one with --owner" in text, text)
+        equal(keys(repository, "--until=latest", f"--owner={discarded_owners(repository)[0]}"), "old test")
+
+
 @test("the archive of a running group discards a standby that is promoted after its removal, without a new backup", seconds=400)
 def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())
