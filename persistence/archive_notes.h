@@ -5,7 +5,7 @@
  *
  *   cairn-notes 1                 2 if it has a `group` line, 3 if it has a `generation` line, 4 if it has a `confirmed` line
  *   started <unix ms>             the server was the master of this history from this time on, at the latest
- *   stepped-down yes|no           it has become a replica since
+ *   stepped-down yes|no           it has become a replica since, or a replica has seen it replaced
  *   interval <seconds>            how often it archives
  *   generation <n> <unix ms>      with regions: struct archive_generation
  *   confirmed <unix ms>           it has removed its standby region, or has found that a promotion was undone

@@ -23,7 +23,8 @@
 #include <stdlib.h>
 
 enum { LOOK_MS = 1000, RETRY_FIRST_MS = 2000, PERIOD_MS = 15 * 60 * 1000, RECENT_BACKUPS = 4 };
-enum { PAUSE_FACTOR = 20 }; /* the thread works for at most this fraction of the time */
+enum { TAKEOVER_MS = 15000 }; /* by then a new master has archived, or a replica has noted that it has not */
+enum { PAUSE_FACTOR = 20 };   /* the thread works for at most this fraction of the time */
 
 enum restorable { RESTORABLE_UNKNOWN = -1, RESTORABLE_NO, RESTORABLE_YES }; /* as INFO shows it */
 
@@ -43,6 +44,7 @@ struct archive_audit {
     struct archive_place place;
     msec_t ended_ms, retry_ms;
     uint64_t standby_returns;
+    msec_t masters_changed_ms; /* of the last change that it has audited */
     /* Under lock */
     pthread_mutex_t lock;
     bool archives, has_news;
@@ -164,13 +166,17 @@ static msec_t look(struct archive_audit *a)
     struct slot_record *record = snapshots_slot_record(node_snapshots(a->node));
     const bool is_first_master = slot_record_is_first_master(record);
     const uint64_t standby_returns = slot_record_standby_returns(record);
-    const msec_t began_ms = clock_steady_ms();
+    const msec_t began_ms = clock_steady_ms(), masters_changed_ms = slot_record_masters_changed_ms(record);
     struct result r = {.backup_ms = newest_backup_ms(a)};
     uint64_t era;
 
     pthread_mutex_lock(&a->lock);
     a->has_news |= is_first_master && standby_returns != a->standby_returns;
     a->standby_returns = standby_returns;
+    if (masters_changed_ms != a->masters_changed_ms && began_ms - masters_changed_ms >= TAKEOVER_MS) {
+        a->has_news |= is_first_master;
+        a->masters_changed_ms = masters_changed_ms;
+    }
     if (!is_due(a, r.backup_ms, is_first_master)) {
         pthread_mutex_unlock(&a->lock);
         return 0;

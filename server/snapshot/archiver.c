@@ -164,7 +164,7 @@ static enum err ship(struct archiver *a, struct round *round)
 
 /* ---- A round ---- */
 
-static enum err find_repository(struct archiver *a, const char *path)
+enum err archiver_find_repository(struct archiver *a, const char *path)
 {
     struct buf key_file = {0};
     enum err e = archive_place_find(&a->place, path, config_string(node_config(a->node), "archive-key-file", &key_file));
@@ -242,7 +242,7 @@ static enum err round_run(struct archiver *a, const char *path)
         return err_set(ERR_INVALID, "this master has lost data, and archives nothing while it waits for a replica to take over");
     if (node_is_group(a->node) && !leads_group(a) && !has_led_group(a) && !log_has_run(a, &round.end))
         return ERR_AGAIN; /* a wiped or replaced node's history is not the group's */
-    TRY(find_repository(a, path));
+    TRY(archiver_find_repository(a, path));
     TRY(archiver_notice_loss(a));
     wal_history(wal, &h);
     if (!log_has_run(a, &round.end)) /* the role changes before the history does, and a replica must not archive its master's */
@@ -343,6 +343,8 @@ static void look(struct archiver *a, bool at_once)
             step_down(a, repository);
         rest(a);
         slot_record_forget(record_of(a));
+        if (repository[0] != '\0' && !node_loading(a->node, NULL) && !at_once)
+            archiver_watch_master(a, repository);
     } else if (at_once || settings != atomic_load(&a->settings_tried) || is_due(a)) {
         struct history h;
 

@@ -35,8 +35,10 @@ struct archiver {
     char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */
     char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
     lsn_t start_tail;
-    msec_t start_tail_ms;               /* the time of the frame that ends at start_tail, once this process has read it */
-    char foreign[HISTORY_ID_BYTES + 1]; /* a history whose archive is not this log's; "": none */
+    msec_t start_tail_ms;                       /* the time of the frame that ends at start_tail, once this process has read it */
+    char foreign[HISTORY_ID_BYTES + 1];         /* a history whose archive is not this log's; "": none */
+    char followed_replid[HISTORY_ID_BYTES + 1]; /* on a replica: the history of its master */
+    msec_t watch_ms;                            /* when it looks for that history in the repository; 0: it has done so */
     msec_t tried_ms;
     uint64_t members; /* of its group, at that time: a digest of their ids */
     uint64_t resyncs; /* of its replicas, by that time */
@@ -59,7 +61,20 @@ static inline struct slot_record *record_of(const struct archiver *a)
     return snapshots_slot_record(node_snapshots(a->node));
 }
 
-/* ---- archiver_run.c; on the archiver's thread ---- */
+/* ---- archiver.c; on the archiver's thread ---- */
+
+/* Opens a->place. */
+enum err archiver_find_repository(struct archiver *a, const char *path) WARN_UNUSED;
+
+/* ---- archiver_replica.c; likewise ---- */
+
+/* Call this at each look while the node has a repository and archives nothing. */
+void archiver_watch_master(struct archiver *a, const char *repository);
+
+/* ---- archiver_run.c; likewise ---- */
+
+/* The run of a history that reaches furthest; false: there is none. */
+bool archiver_last_run(const struct archive_run *runs, size_t count, const char *replid, struct archive_run *out);
 
 /* Continues the repository's last run of this history, or begins one. After an error the archiver has no run. */
 enum err archiver_take_run(struct archiver *a, const struct history *h) WARN_UNUSED;

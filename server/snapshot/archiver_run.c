@@ -51,8 +51,7 @@ static bool log_has(struct archiver *a, lsn_t position)
     return position >= f.first && position <= f.tail;
 }
 
-/* How far the archive of a history is; false: it has nothing of it. */
-static bool reached_of(const struct archive_run *runs, size_t count, const char *replid, struct archive_run *out)
+bool archiver_last_run(const struct archive_run *runs, size_t count, const char *replid, struct archive_run *out)
 {
     bool found = false;
 
@@ -82,7 +81,7 @@ static void begin(struct archiver *a, const struct archive_run *runs, size_t cou
     struct archive_run last;
 
     for (uint32_t i = 0; i < h->ancestors_count; i++)
-        if (reached_of(runs, count, h->ancestors[i].replid, &last)) {
+        if (archiver_last_run(runs, count, h->ancestors[i].replid, &last)) {
             r->begun = last.reached < h->ancestors[i].end ? last.reached : h->ancestors[i].end;
             r->begun_ms = last.reached_ms;
             if (log_has(a, r->begun))
@@ -284,7 +283,8 @@ enum err archiver_notice_loss(struct archiver *a)
     TRY(archive_has_history(a->place.vfs, a->place.dir, &a->run, &has_history));
     if (!has_history || is_set_back(a))
         a->run.replid[0] = '\0';
-    else if (archive_notes_load(a->place.vfs, a->place.dir, &a->run, &there) != OK || there.changes.count != a->notes.changes.count)
+    else if (archive_notes_load(a->place.vfs, a->place.dir, &a->run, &there) != OK || there.changes.count != a->notes.changes.count ||
+             there.stepped_down != a->notes.stepped_down)
         a->notes_saved = false;
     archive_notes_free(&there);
     return OK;
@@ -302,7 +302,7 @@ enum err archiver_take_run(struct archiver *a, const struct history *h)
     archiver_notice_history(a, h);
     TRY(origin_record(a->node));
     TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
-    known = reached_of(runs, count, h->replid, &run);
+    known = archiver_last_run(runs, count, h->replid, &run);
     if (!known && strcmp(a->saved_run.replid, h->replid) == 0) { /* its text has been removed */
         run = a->saved_run;
         known = true;

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "cluster/report.h"
 #include "cluster/routing.h"
 
@@ -32,6 +33,8 @@ struct slot_record {
     msec_t confirmed_ms;
     msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
     uint64_t standby_returns;
+    uint64_t masters;  /* a digest of who owns which slots */
+    msec_t masters_ms; /* when that last changed, by the steady clock */
     uint8_t base[SLOTS], now[SLOTS];
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
@@ -194,8 +197,19 @@ static void peers_take(struct slot_record *r, const struct cluster_map *map)
             buf_append(&r->peers, map->nodes[i].id, ARCHIVE_NODE_ID_BYTES);
 }
 
+static uint64_t masters_of(const struct cluster_map *map)
+{
+    uint64_t digest = 0;
+
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (map->owner[slot] != ROUTING_NOBODY && (slot == 0 || map->owner[slot] != map->owner[slot - 1]))
+            digest += hash_sum(slice_str(map->nodes[map->owner[slot]].id)) * (2 * slot + 1);
+    return digest;
+}
+
 void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint64_t epoch)
 {
+    const uint64_t masters = masters_of(map);
     struct archive_change when = {.epoch = epoch};
     uint8_t states[SLOTS], any = 0;
     unsigned lowest = 0;
@@ -231,6 +245,9 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     emptied = r->has_slots && any == 0;
     r->has_slots = any != 0;
     r->is_first_master = map->owner[lowest] == map->myself;
+    if (masters != r->masters)
+        r->masters_ms = clock_steady_ms();
+    r->masters = masters;
     r->has_open = memchr(states, ARCHIVE_SLOT_MIGRATING, SLOTS) != NULL || memchr(states, ARCHIVE_SLOT_IMPORTING, SLOTS) != NULL;
     pthread_mutex_unlock(&r->lock);
     if (emptied)
@@ -329,6 +346,16 @@ msec_t slot_record_confirmed_ms(struct slot_record *r)
     confirmed_ms = r->confirmed_ms;
     pthread_mutex_unlock(&r->lock);
     return confirmed_ms;
+}
+
+msec_t slot_record_masters_changed_ms(struct slot_record *r)
+{
+    msec_t changed_ms;
+
+    pthread_mutex_lock(&r->lock);
+    changed_ms = r->masters_ms;
+    pthread_mutex_unlock(&r->lock);
+    return changed_ms;
 }
 
 bool slot_record_is_first_master(struct slot_record *r)

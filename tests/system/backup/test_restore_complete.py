@@ -238,6 +238,31 @@ def _() -> None:
         repository.run("verify")
 
 
+@test("a crashed master that returns as a replica tells the repository that its successor does not archive there", seconds=240)
+def _() -> None:
+    for r in RegionGroup(), RegionCluster(shards=3, replicas=1):
+        with r:
+            repository, masters = Repository(), r.masters()
+            old = r.owner_of("a") if isinstance(r, RegionCluster) else masters[0]  # not the master of the lowest slot
+            archive = "CONFIG", "SET", "archive-repository", repository.path, "archive-interval", 1
+            for node in masters:
+                must(node, *archive)
+            repository.backup(old)
+            write(r, "a")
+            wait_archived(r)
+            r.kill([old])
+            write(r, "a")
+            r.start([old])
+            wait_field(old, "master_link_status", "up")
+            must(old, *archive)
+            wait_until(lambda: any("stepped-down yes" in notes.read_text() for notes in Path(repository.path).glob("log/*/notes")), 60,
+                       "the old master notes that it has been replaced")
+            true("status:gap" in (text := repository.run("verify", status=1)), text)
+            refused(repository, "has not archived here", "--until=latest")
+            wait_until(lambda: len(masters) == 1 or any(node.info("archive")["archive_restorable"] == "0" for node in masters), 60,
+                       "another master reports it")
+
+
 def move_slot(r: RegionCluster, key: str, target: RegionNode) -> None:
     source = r.owner_of(key)
     must(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(key), slot_of(key), "NODE", target.id)
