@@ -177,14 +177,19 @@ static enum attempt_verdict active_region_is_gone(struct cluster *c, struct atte
 }
 
 /* Rule A8. One member at a known address is enough, because the others have been checked against it. */
+bool attempt_may_promote_clones(const struct attempt *a)
+{
+    for (const struct attempt_peer *p = a->peers; p < a->peers + a->peer_count; p++)
+        if (p->is_standby && p->is_member && !has_flag(p, ATTEMPT_UNSEEN_ADDRESS))
+            return false;
+    return !a->is_switchover && !a->is_rehearsal;
+}
+
 static enum attempt_verdict members_are_no_clones(struct cluster *c, struct attempt *a)
 {
     (void)c;
-    if (a->force || a->is_rehearsal)
+    if (a->force || !attempt_may_promote_clones(a))
         return ATTEMPT_GO;
-    for (const struct attempt_peer *p = a->peers; p < a->peers + a->peer_count; p++)
-        if (p->is_standby && p->is_member && !has_flag(p, ATTEMPT_UNSEEN_ADDRESS))
-            return ATTEMPT_GO;
     return object(a, ATTEMPT_REFUSE,
                   "ERR The active region has never seen these nodes at their present addresses, so they may be clones of the standby. A "
                   "promotion of clones stops production when they reach it. For a test, use a rehearsal. If the standby has really "
@@ -302,8 +307,8 @@ static bool can_succeed_master(const struct cluster *c, const struct attempt *a,
 enum attempt_verdict attempt_check(struct cluster *c, struct attempt *a)
 {
     static attempt_rule *const promotion[] = {
-        nobody_is_disowned,    active_region_is_gone, nobody_objects, standby_has_majority, earlier_attempts_are_harmless,
-        members_are_no_clones, every_slot_has_a_copy, NULL,
+        nobody_is_disowned,   active_region_is_gone,         nobody_objects,        members_are_no_clones,
+        standby_has_majority, earlier_attempts_are_harmless, every_slot_has_a_copy, NULL,
     };
     static attempt_rule *const switchover[] = {
         every_node_has_a_region,       all_writers_take_part, nobody_objects,      standby_has_majority,

@@ -175,6 +175,8 @@ static void print_warnings(const struct attempt *a, struct buf *out)
     for (size_t i = 0; i < a->peer_count; i++)
         silent += a->peers[i].is_standby && !a->peers[i].is_member;
     buf_append_str(out, "warning:");
+    if (a->force && attempt_may_promote_clones(a))
+        buf_append_str(out, "These nodes may be clones of the standby, whose promotion stops production when they reach it.");
     warn(out, blocked, "Shards that will not serve until you add a replica or lower sync-min-copies");
     warn(out, damaged, "Shards whose only copy is damaged");
     warn(out, alone, "Shards that will have no replica to fail over to");

@@ -144,6 +144,9 @@ enum attempt_verdict attempt_check(struct cluster *c, struct attempt *a);
 
 bool attempt_has_majority(const struct attempt *a, bool of_standby);
 
+/* Whether the active region has seen no member of a promotion at its present address. */
+bool attempt_may_promote_clones(const struct attempt *a);
+
 /* These two texts live until the next step. */
 const char *attempt_name_node(struct cluster *c, const char *id);
 const char *attempt_describe_obstacle(struct cluster *c, const struct attempt_peer *p);

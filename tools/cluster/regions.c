@@ -107,6 +107,16 @@ static void print_plan(const struct takeover *t, struct slice plan)
         session_complain("warning: %s", PRINTABLE(info_text_field(plan, "warning")));
 }
 
+/* The nodes name the argument of their command, which is an option here. */
+static enum err refuse(struct slice refusal)
+{
+    const char *text = PRINTABLE(refusal), *word = strstr(text, "use FORCE");
+
+    if (word == NULL)
+        return err_set(ERR_INVALID, "%s", text);
+    return err_set(ERR_INVALID, "%.*sadd --force%s", (int)(word - text), text, word + strlen("use FORCE"));
+}
+
 /* What refuses a switchover may pass in a moment, so there the attempt itself decides. */
 static enum err show_plan(const struct takeover *t)
 {
@@ -117,7 +127,7 @@ static enum err show_plan(const struct takeover *t)
     TRY(admin_ask(&t->session->admin, &t->coordinator, &plan, words, t->arguments->force ? 4 : 3));
     print_plan(t, buf_slice(&plan.text));
     if (!info_text_is(buf_slice(&plan.text), "possible", "1") && (t->is_promotion || t->arguments->simulate))
-        e = err_set(ERR_INVALID, "%s", PRINTABLE(info_text_field(buf_slice(&plan.text), "refusal")));
+        e = refuse(info_text_field(buf_slice(&plan.text), "refusal"));
     answer_free(&plan);
     return e;
 }
