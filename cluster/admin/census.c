@@ -274,8 +274,10 @@ static bool is_process(const struct census_node *n, struct slice info)
 
 static bool is_same_node(const struct census *c, const struct census_node *known, const struct census_node *candidate)
 {
-    if (is_process(known, census_info(candidate)) || (candidate->row.id[0] != '\0' && strcmp(known->row.id, candidate->row.id) == 0))
+    if (is_process(known, census_info(candidate)))
         return true;
+    if (candidate->row.id[0] != '\0' && strcmp(known->row.id, candidate->row.id) == 0 && (known->answered || c->kind != CENSUS_GROUP))
+        return true; /* a group's node that has moved needs a new entry in the list */
     return (!candidate->answered || c->kind == CENSUS_GROUP) && census_node_is_at(known, &candidate->endpoint);
 }
 

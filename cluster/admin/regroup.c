@@ -122,6 +122,18 @@ static bool is_added(const struct change *c, size_t index)
     return false;
 }
 
+/* Whether a member is being added at another address, so that its former one leaves the list. */
+static bool has_moved(const struct change *c, const struct census_node *n)
+{
+    for (size_t i = 0; i < c->wanted->joining_count && n->row.id[0] != '\0'; i++) {
+        const struct census_node *added = &c->census->nodes[c->census->candidates[i]];
+
+        if (added != n && strcmp(added->row.id, n->row.id) == 0)
+            return true;
+    }
+    return false;
+}
+
 static bool is_named_to_leave(const struct change *c, const struct census_node *n)
 {
     for (size_t i = 0; i < c->wanted->leaving_count; i++)
@@ -145,7 +157,7 @@ static enum err add_entry(struct change *c, size_t index, const struct answer *u
 
     if (n->is_member)
         entry.listed.port = n->row.listed_port;
-    entry.leaves = !entry.joins && is_named_to_leave(c, n);
+    entry.leaves = !entry.joins && (is_named_to_leave(c, n) || has_moved(c, n));
     entry.is_listed = entry.joins || lists(setting_of(settings, "group-nodes"), n);
     if (!entry.is_listed && !entry.leaves && is_running_member(c, n)) {
         entry.is_listed = true;
@@ -383,7 +395,7 @@ static bool is_applied(const struct change *c, const struct census *now, struct 
         for (size_t i = 0; i < now->count; i++)
             if (census_node_is_at(&now->nodes[i], &e->listed))
                 n = &now->nodes[i];
-        if (!e->is_listed && (n != NULL || info_text_lists(voters, e->node->row.id)))
+        if (!e->is_listed && (n != NULL || (info_text_lists(voters, e->node->row.id) && !has_moved(c, e->node))))
             return false;
         if (e->joins && (n == NULL || !has_joined(now, n, voters)))
             return false;
