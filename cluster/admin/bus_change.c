@@ -148,7 +148,8 @@ static enum err read_view(const struct run *r, const struct member *m, struct no
     struct answer nodes, standby;
     enum err e;
 
-    TRY(ADMIN_ASK(r->admin, m->address, &nodes, "CLUSTER", "NODES"));
+    if (ADMIN_ASK(r->admin, m->address, &nodes, "CLUSTER", "NODES") != OK) /* see census_doubts_promotion */
+        TRY(ADMIN_ASK(r->admin, m->address, &nodes, "CLUSTER", "REGION", "NODES"));
     e = node_table_read_nodes(view, buf_slice(&nodes.text));
     answer_free(&nodes);
     TRY(e);

@@ -89,7 +89,9 @@ static enum err list_cluster(const struct admin *a, const struct census_options 
     enum err e;
 
     NET_CALL_ADD(&call, "CLUSTER", "SHARDS");
-    if (!o->restricted)
+    if (!o->restricted && census_doubts_promotion(bulk_of(seed, ASK_INFO)))
+        NET_CALL_ADD(&call, "CLUSTER", "REGION", "NODES");
+    else if (!o->restricted)
         NET_CALL_ADD(&call, "CLUSTER", "NODES");
     if (has_region)
         NET_CALL_ADD(&call, "INFO", "standby");

@@ -71,6 +71,9 @@ bool census_node_has_left(const struct census *c, const struct census_node *n);
 /* Whether the node says that its region is active, or leads a group without regions, although the seed takes it for the standby. */
 bool census_node_is_rival(const struct census_node *n);
 
+/* Whether a node, by its INFO, serves no clients because of a promotion that it cannot rely on. It may refuse CLUSTER NODES. */
+bool census_doubts_promotion(struct slice info);
+
 bool census_node_is_standby_of(const struct census_node *n, const struct census_node *master);
 
 /* How many seconds the best standby copy of a master's shard is behind, or -1 if no node says so. */

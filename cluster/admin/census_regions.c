@@ -32,6 +32,11 @@ bool census_node_is_rival(const struct census_node *n)
     return n->is_member && n->row.is_standby && (role.size > 0 ? slice_is(role, "active") : info_text_is(info, "group_role", "master"));
 }
 
+bool census_doubts_promotion(struct slice info)
+{
+    return info_text_field(info, "region_adoption").size > 0;
+}
+
 bool census_node_is_standby_of(const struct census_node *n, const struct census_node *master)
 {
     return n->row.is_standby && n->row.master[0] != '\0' && strcmp(n->row.master, master->row.id) == 0;

@@ -120,7 +120,7 @@ enum err perform_step(const struct admin *a, const struct census *c, const struc
 static bool takes_part(const struct census *c, const struct census_node *n)
 {
     return n->is_member && n->answered && !census_node_has_left(c, n) && !(n->row.is_standby && n->row.is_failed) &&
-           !info_text_is(census_info(n), "region_adoption", "provisional");
+           !census_doubts_promotion(census_info(n));
 }
 
 static enum err check_report(const struct census *c, size_t index, bool all_answer)

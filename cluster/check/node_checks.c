@@ -46,23 +46,39 @@ static void check_group_member(struct inspection *in, const struct inspected *n)
         inspection_report(in, n, (struct advice){FINDING_WARNING, remedy}, "The group is incomplete. %s", reason);
 }
 
+static void report_adoption(struct inspection *in, const struct inspected *n)
+{
+    static const struct advice pending = {FINDING_WARNING, "Start the other nodes of its region, and check again in ten seconds."};
+    static const struct advice provisional = {FINDING_WARNING,
+                                              "Start the other nodes of its region, or `replace` or `remove` those that are gone for good. "
+                                              "If a group has replaced them already, name this node in `cairn-cluster add`."};
+    static const struct advice disowned = {FINDING_CRITICAL, "See \"Remove a standby or a lost region\" in docs/regions.md."};
+
+    if (info_text_is(n->info, "region_adoption", "pending"))
+        inspection_report(in, n, pending, "The node has heard of a promotion, and serves no clients while it asks its own region.");
+    else if (info_text_is(n->info, "region_adoption", "provisional"))
+        inspection_report(in, n, provisional, "The standby node serves no clients until most nodes of its region follow the promotion.");
+    else
+        inspection_report(in, n, disowned, "The node serves nothing, because it has followed promoted nodes that its region has removed.");
+}
+
 void check_membership(struct inspection *in, const struct inspected *n)
 {
     static const struct advice cut_off = {FINDING_CRITICAL, "Repair the network between the bus ports of the nodes."};
     static const struct advice other_view = {FINDING_WARNING,
                                              "If this lasts, compare `CLUSTER NODES` on both nodes, and repair the network between their "
                                              "bus ports. `CLUSTER FORGET` removes a node that no longer exists."};
-    static const struct advice disowned = {FINDING_CRITICAL, "See \"Remove a standby or a lost region\" in docs/regions.md."};
     const char *seed = NET_ENDPOINT_TEXT(&in->census->nodes[in->census->seed].endpoint);
     const uint64_t known = info_text_number(n->info, "cluster_known_nodes");
     const size_t members = in->census->count - (n->seen->row.is_standby ? 0 : in->standby_count);
 
+    if (census_doubts_promotion(n->info)) {
+        report_adoption(in, n);
+        return;
+    }
     if (info_text_is(n->info, "loading", "1") || (n->seen->row.is_standby && n->seen->row.is_failed))
         return;
-    if (info_text_is(n->info, "region_adoption", "disowned"))
-        inspection_report(in, n, disowned,
-                          "The node has followed a promotion of nodes that its own region has removed, and serves nothing.");
-    else if (in->census->kind == CENSUS_GROUP && !info_text_is(n->info, "region_adoption", "provisional")) /* see check_standby_nodes */
+    if (in->census->kind == CENSUS_GROUP)
         check_group_member(in, n);
     if (in->census->kind != CENSUS_CLUSTER)
         return;

@@ -46,7 +46,7 @@ void check_slots(struct inspection *in, const struct inspected *n)
         inspection_report(in, n, unknown, "CLUSTER INFO has failed.");
     else if (assigned < SLOTS)
         inspection_report(in, n, unassigned, "No master owns %" PRIu64 " of the %d slots.", SLOTS - assigned, SLOTS);
-    else if (!info_text_is(n->info, "cluster_state", "ok"))
+    else if (!info_text_is(n->info, "cluster_state", "ok") && !census_doubts_promotion(n->info)) /* see check_membership */
         inspection_report(in, n, down, "The node answers clients with CLUSTERDOWN.");
     if (n->seen->row.is_master && unclaimed > 0)
         inspection_report(in, n, lost, "The node redirects clients for %" PRIu64 " slots to a master that does not have them.", unclaimed);

@@ -53,7 +53,7 @@ static void report_rival(struct inspection *in, const struct inspected *n)
 
     if (info_text_is(older->info, "group_standby_unlisted", "1") && info_text_is(older->info, "group_state", "waiting"))
         inspection_report(in, older, waits, "The region %s has stopped serving, because its unlisted standby has been promoted.", region);
-    else
+    else if (!census_doubts_promotion(older->info)) /* check_membership reports that */
         inspection_report(in, n, both,
                           "Both regions are active. The region %s is the older one. Unless it has removed the other, it will lose the "
                           "writes that it accepts.",
@@ -69,8 +69,6 @@ void check_standby_nodes(struct inspection *in)
     static const struct advice stranded = {FINDING_WARNING, "Back the node up. Then `CLUSTER REPLICATE` makes it a copy of another shard."};
     static const struct advice unlisted = {
         FINDING_WARNING, "Correct the node's file, and name the node in `cairn-cluster add`. Or run `cairn-cluster remove --region`."};
-    static const struct advice provisional = {
-        FINDING_WARNING, "Start the other nodes of its region. If they are gone for good, run `cairn-cluster replace` or `remove`."};
     const struct census *c = in->census;
 
     for (const struct inspected *n = in->nodes; n < in->end; n++) {
@@ -82,9 +80,6 @@ void check_standby_nodes(struct inspection *in)
             inspection_report(in, n, unlisted, "The node has started with a group-nodes that lacks the standby.");
         if (!row->is_standby)
             continue;
-        if (info_text_is(n->info, "region_adoption", "provisional"))
-            inspection_report(in, n, provisional,
-                              "The standby node serves no clients until most nodes of its region follow the promotion.");
         if (!n->seen->answered)
             inspection_report(in, n, silent, "The standby node does not answer: %s", n->seen->problem);
         else if (census_node_is_rival(n->seen))

@@ -55,6 +55,7 @@ void group_report(const struct cluster *c, struct group_report *out)
         .standby = node_is_standby(c->myself),
         .standby_is_unlisted = c->region->standby_fate != STANDBY_UNDECIDED && !c->region->standby_is_dormant,
         .has_majority = record != NULL && quorum_is_present(c, record) && c->region->adoption == ADOPTION_FINAL,
+        .withholds_data = c->region->adoption != ADOPTION_FINAL,
         .failing_over = switchover_is_running(c),
         .waiting_for = g->waiting_for,
     };

@@ -54,6 +54,7 @@ struct group_report {
     int master;    /* likewise; it may have failed, so see its `serves` */
     unsigned quorum;
     bool standby;             /* this node is outside the active region */
+    bool withholds_data;      /* it may be that of a removed region (cluster/region/provisional.h) */
     bool standby_is_unlisted; /* the standby has answered and is a member, but this node's list lacks it */
     bool has_majority;        /* so many witnesses are reachable, this node included */
     bool failing_over;        /* a planned failover is under way on this master */

@@ -71,15 +71,6 @@ struct region_state {
     struct promotion_state *promotion; /* owned */
 };
 
-#define REGION_DISOWNED_TEXT                                                                                                               \
-    "This node has followed a promotion of nodes that its own region has removed, and serves nothing. Stop it, empty its directory, and "  \
-    "bring it back with cairn-cluster add in a group, or replace in a cluster. If the promoted region has the clients' data, stop the "    \
-    "other nodes of this region instead, and restart this one."
-
-#define REGION_PROVISIONAL_TEXT                                                                                                            \
-    "This node follows the other region, but leads no clients there until most nodes of its own region do so too. Start them, or replace " \
-    "those that are gone for good."
-
 /* The name of the active region; "" in generation 0. */
 static inline const char *region_active(const struct cluster *c)
 {

@@ -197,6 +197,7 @@ struct region_status region_status(const struct cluster *c)
         .generation = c->generation,
         .standby = node_is_standby(c->myself),
         .adoption = c->region->adoption,
+        .defers_adoption = c->region->deferred.size > 0 && !adoption_needs_list(c, c->region->deferred_header.sender),
         .standby_nodes = c->standby_count,
         .standby_copies = standby_copies(c),
         .has_removed_standby = removal_has_any_standby(c),
@@ -224,7 +225,8 @@ void region_report(struct cluster *c)
     if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies &&
         strcmp(status.dormant, last->dormant) == 0 && status.expects_standby == last->expects_standby &&
         status.removal_is_unconfirmed == last->removal_is_unconfirmed && strcmp(status.expected, last->expected) == 0 &&
-        status.has_removed_standby == last->has_removed_standby && status.adoption == last->adoption)
+        status.has_removed_standby == last->has_removed_standby && status.adoption == last->adoption &&
+        status.defers_adoption == last->defers_adoption)
         return;
     if (!is_same_role(&status, last) && status.generation > 0)
         action_log(c, LOG_NOTICE, "Region %s is active in generation %" PRIu64 ". This node is %s", status.active, status.generation,

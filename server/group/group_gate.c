@@ -41,7 +41,7 @@ static bool awaits_first_sync(struct node *n)
 
 static bool may_run(struct node *n, const struct gate *g)
 {
-    if ((!commit_gate_is_on(node_commit_gate(n)) && !node_is_replica(n)) || node_is_witness(n))
+    if ((!commit_gate_is_on(node_commit_gate(n)) && !node_is_replica(n)) || node_is_witness(n) || group_view_withholds_data(n))
         return !g->command->touches_data && !subscribes(g->command) && !handles_whole_data(g);
     /* A transaction or a script that has begun runs to its end. The commit gate decides whether its reply leaves. */
     if (g->session->in_exec || g->session->in_script)

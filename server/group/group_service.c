@@ -159,6 +159,7 @@ static void read_report(const struct group_report *report, struct group_view *vi
     view->is_standby = report->standby;
     view->standby_is_unlisted = report->standby_is_unlisted;
     view->has_majority = report->has_majority;
+    view->withholds_data = report->withholds_data;
     view->failing_over = report->failing_over;
     view->node_count = report->node_count;
     memset(view->nodes, 0, sizeof view->nodes);

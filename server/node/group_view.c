@@ -19,6 +19,7 @@ struct listener {
 
 struct group_board {
     _Atomic uint64_t own_term;
+    _Atomic bool withholds_data;
 
     pthread_mutex_t lock; /* guards the rest */
     struct group_view view;
@@ -64,6 +65,11 @@ uint64_t group_view_own_term(struct node *n)
     return atomic_load(&n->group_board->own_term);
 }
 
+bool group_view_withholds_data(struct node *n)
+{
+    return atomic_load(&n->group_board->withholds_data);
+}
+
 void group_view_listen(struct node *n, group_view_listener *listener, void *context)
 {
     struct group_board *b = n->group_board;
@@ -99,6 +105,7 @@ void group_view_publish(struct node *n, const struct group_view *view)
     if (memcmp((const uint8_t *)&b->view, (const uint8_t *)view, sizeof *view) != 0) {
         memcpy(&b->view, view, sizeof *view);
         atomic_store(&b->own_term, group_view_serving_master(view) != NULL && view->master == view->myself ? view->term : 0);
+        atomic_store(&b->withholds_data, view->withholds_data);
         atomic_store(&n->witness, view->is_witness);
         for (size_t i = 0; i < b->listener_count; i++)
             b->listeners[i].call(b->listeners[i].context, &b->view);

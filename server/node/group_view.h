@@ -53,14 +53,15 @@ struct group_view {
     uint64_t term;               /* of the master */
     uint64_t failovers;          /* the changes of the master that this node has seen since its start */
     msec_t node_timeout_ms;
-    int myself;        /* an index of `nodes`, or GROUP_VIEW_NOBODY */
-    int master;        /* likewise: the last known master, even if it has failed. See its `serves` */
-    unsigned quorum;   /* the size of a majority */
-    bool is_witness;   /* this node has joined as one */
-    bool is_standby;   /* this node is outside the active region */
-    bool failing_over; /* this master is handing over its role */
-    bool has_majority; /* this node reaches that many, itself included */
-    bool ports_open;   /* the proxy and Sentinel ports should listen: there is a majority, and a master served within two node timeouts */
+    int myself;          /* an index of `nodes`, or GROUP_VIEW_NOBODY */
+    int master;          /* likewise: the last known master, even if it has failed. See its `serves` */
+    unsigned quorum;     /* the size of a majority */
+    bool is_witness;     /* this node has joined as one */
+    bool is_standby;     /* this node is outside the active region */
+    bool failing_over;   /* this master is handing over its role */
+    bool has_majority;   /* this node reaches that many, itself included */
+    bool ports_open;     /* the proxy and Sentinel ports should listen: there is a majority, and a master served within two node timeouts */
+    bool withholds_data; /* this standby node may have the data of a region that has been removed */
     bool standby_is_unlisted;               /* the standby is a member, but group-nodes lacks it */
     char waiting_for[GROUP_VIEW_TEXT_SIZE]; /* a sentence for the operator; "" if nothing is missing */
     unsigned node_count;                    /* 0 while the data is loading */
@@ -75,6 +76,9 @@ const struct group_view_node *group_view_serving_master(const struct group_view 
 
 /* The term in which this node serves as the master, or 0. It takes no lock. */
 uint64_t group_view_own_term(struct node *n);
+
+/* That field of the present view. It takes no lock. */
+bool group_view_withholds_data(struct node *n);
 
 /*
  * A listener is called after each change, in order, on any thread and with locks held. It may copy the view and wake a thread of its own,

@@ -217,9 +217,24 @@ static struct text read_text(struct call *c, cluster_service_reader *read)
     return text;
 }
 
+/*
+ * Clients route by these lists. The error makes them ask their next seed node, while tools use CLUSTER REGION NODES. redis-py 4.3 looks for
+ * the code in the text after it has removed the prefix, so the text repeats it.
+ */
+static enum err require_final_adoption(struct call *c)
+{
+    const enum adoption_state adoption = cluster_service_region(service(c)).adoption;
+
+    if (adoption == ADOPTION_FINAL)
+        return OK;
+    return reply_error(c, "CLUSTERDOWN Clients get CLUSTERDOWN here. %s",
+                       adoption == ADOPTION_DISOWNED ? REGION_DISOWNED_TEXT : REGION_PROVISIONAL_TEXT);
+}
+
 static enum err cluster_nodes(struct call *c)
 {
     NEEDS_CLUSTER(c);
+    TRY(require_final_adoption(c));
     (void)read_text(c, read_nodes);
     return reply_verbatim(c, buf_slice(c->scratch));
 }
@@ -256,6 +271,7 @@ static enum err cluster_replicas(struct call *c)
     size_t lines = 0;
 
     NEEDS_CLUSTER(c);
+    TRY(require_final_adoption(c));
     if (read_text(c, read_replicas).outcome != OK)
         return reply_error(c, "%s", err_text());
     rest = buf_slice(c->scratch);
@@ -338,6 +354,7 @@ static void read_slots(void *context, struct cluster *core)
 static enum err cluster_slots(struct call *c)
 {
     NEEDS_CLUSTER(c);
+    TRY(require_final_adoption(c));
     cluster_service_read(service(c), read_slots, c);
     return OK;
 }
@@ -406,6 +423,7 @@ static void read_shards(void *context, struct cluster *core)
 static enum err cluster_shards(struct call *c)
 {
     NEEDS_CLUSTER(c);
+    TRY(require_final_adoption(c));
     cluster_service_read(service(c), read_shards, c);
     return OK;
 }

@@ -6,6 +6,8 @@ import subprocess
 import time
 from pathlib import Path
 
+from redis.cluster import ClusterNode, RedisCluster
+
 from harness.clones import snapshot_of
 from harness.cluster_tool import tool
 from harness.in_sync import PATIENT_MS, ask, wait_field
@@ -116,9 +118,10 @@ def is_refused(node: RegionNode) -> bool:
 
 
 def leads_nowhere(node: RegionNode) -> bool:
-    if node.proxy_port:
-        return is_refused(node) and "most nodes of its own region" in node.state()["group_waiting_for"]
-    return str(ask(node, "SET", "key", "lost")).startswith(("-CLUSTERDOWN", "-READONLY"))
+    if "group_name" in node.state():
+        return str(ask(node, "GET", "key")).startswith("-MASTERDOWN") and (not node.proxy_port or is_refused(node))
+    commands = ("SET", "key", "lost"), ("CLUSTER", "SLOTS"), ("CLUSTER", "SHARDS"), ("CLUSTER", "NODES")
+    return all(str(ask(node, *command)).startswith("-CLUSTERDOWN") for command in commands)
 
 
 def follow_removed_region(r: Regions) -> RegionNode:
@@ -139,6 +142,7 @@ def follow_removed_region(r: Regions) -> RegionNode:
         stray.restart(kill=True)
     r.start(others)
     wait_for_log(stray, "that its own region has removed")
+    true(leads_nowhere(stray), "a disowned node leads no client there either")
     wait_until(lambda: any(ask(node, "GET", "key") == "east" for node in others), 60, "the east serves")
     return stray
 
@@ -148,8 +152,12 @@ def disowned_in_cluster() -> None:
     with RegionCluster(shards=1, replicas=2) as r:
         stray = follow_removed_region(r)
         true("CLUSTERDOWN" in (text := str(ask(stray, "SET", "key", "lost"))), text)
+        with RedisCluster(startup_nodes=[ClusterNode(node.host, node.port) for node in (stray, *r.east)]) as client:
+            equal(client.get("key"), b"east")
         r.kill(r.west)
-        true("serves nothing" in (text := stray.tool("check", stray.address).stdout), text)
+        for seed in r.east:
+            text = seed.tool("check", seed.address).stdout
+            true("serves nothing" in text and "answers clients with CLUSTERDOWN" not in text, text)
 
 
 @test("a group's node that has followed a removed region closes its proxy port when its own region answers", seconds=240)
@@ -213,6 +221,8 @@ def lone_survivor() -> None:
             promote_west(r)
             survivor, master = r.east[0], r.masters()[0]
             r.start([survivor])
+            wait_until(lambda: "region_adoption" in survivor.state(), 60, "the survivor hears of the promotion")
+            true("Both regions are active" not in (text := master.tool("check", master.address).stdout), text)
             wait_until(lambda: survivor.state().get("region_adoption") == "provisional", 60, "the survivor follows the west")
             true("serves no clients" in (text := master.tool("check", master.address).stdout), text)
             for old in gone:
@@ -222,6 +232,35 @@ def lone_survivor() -> None:
                 tool("replace", master.address, old, new.start().address)
             wait_until(lambda: "region_adoption" not in survivor.state(), 60, "its adoption is final")
             true(not str(ask(survivor, "GET", "key")).startswith("-CLUSTERDOWN"), "it serves")
+
+
+@test("the only survivor of the old region can be promoted by force if the promoted region is lost too", seconds=240)
+def survivor_promoted() -> None:
+    with RegionCluster(shards=1, replicas=2) as r:
+        promote_west(r)
+        survivor = r.east[0]
+        r.start([survivor])
+        written_ms = time.time() * 1000
+        wait_until(lambda: int(survivor.state().get("region_data_time_ms", 0)) > written_ms, 60, "the survivor has caught up")
+        equal(survivor.state()["region_adoption"], "provisional")
+        r.kill(r.west)
+        tool("promote", survivor.address, "--force", "--yes")
+        equal(ask(survivor, "GET", "key"), "west")
+
+
+@test("replace takes each address twice when several nodes of the old region return with empty disks", seconds=240)
+def old_region_emptied() -> None:
+    with RegionCluster(shards=1, replicas=1) as r:
+        promote_west(r)
+        master = r.masters()[0]
+        for node in r.east:
+            node.wipe()
+        r.start(r.east)
+        wait_until(lambda: ask(master, "CLUSTER", "REGION", "NODES").count("noaddr") == 2, 60, "both have lost their address")
+        for node in r.east:
+            tool("replace", master.address, node.address, node.address)
+        r.wait_caught_up()
+        true("noaddr" not in (text := ask(master, "CLUSTER", "REGION", "NODES")), text)
 
 
 @test("clones of a whole standby are promoted only with --force, also after a restart, unlike a standby that has been seen to move")
@@ -236,13 +275,34 @@ def clones_need_force() -> None:
         r.west.remove(original)
         r.start([clone])
         for _ in "before", "after a restart":
-            true("may be clones" in (text := tool("promote", clone.address, "--yes", status=1)), text)
+            true("may be clones" in (text := tool("promote", clone.address, "--yes", status=1)) and "add --force" in text, text)
             clone.restart(kill=True)
-        tool("promote", clone.address, "--force", "--simulate")
+        true("may be clones" in (text := tool("promote", clone.address, "--force", "--simulate")), text)
         r.start([east])
         r.wait_caught_up()
         r.kill([east])
         tool("promote", clone.address, "--yes")
+
+
+def node_id(node: RegionNode) -> str:
+    return str(node.info("all")["node_id"])
+
+
+@test("add and replace take in a group's node that has moved to another address with its data", seconds=240)
+def moved_with_data() -> None:
+    with RegionGroup() as r:
+        write(r, "key")
+        master = r.masters()[0]
+        for old, command in zip(r.followers(master, r.east), ("add", "replace")):
+            moved = node_id(old)
+            equal(old.stop(), 0)
+            new = r.new_node("east")
+            new.folder, old.folder = old.folder, new.folder
+            r.east.remove(old)
+            new.options["group_nodes"] = [f"{node.region}/{node.listed_address}" for node in r.nodes]
+            tool(command, master.address, *([old.address] if command == "replace" else []), new.start().address)
+            equal((new.state()["sync_is_member"], node_id(new) == moved), ("1", True))
+            true(old.listed_address not in (listed := ask(master, "CONFIG", "GET", "group-nodes")[1]), listed)
 
 
 @test("add takes in a group's node that was emptied and has lost the cluster-secret, at its old address", seconds=240)
