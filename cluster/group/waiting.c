@@ -9,6 +9,7 @@
 
 #include "cluster/group/contact.h"
 #include "cluster/group/founding.h"
+#include "cluster/group/group_step.h"
 #include "cluster/group/membership.h"
 #include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
@@ -240,6 +241,10 @@ static void explain_misplacement(const struct cluster *c, struct buf *out)
                           "This node's link to its own address %s is refused. Check its certificate, its TLS settings and its "
                           "cluster-secret. See bus_last_auth_failure in its INFO.",
                           NAME(&own->address));
+    else if (group_has_found_myself(c))
+        buf_append_str(out,
+                       "This master has started at a new address, where no other node looks for it, so it waits to be replaced. If it "
+                       "has moved, name it in cairn-cluster add. If it is a clone, empty its directory.");
     else
         buf_append_str(out,
                        "This node does not find itself at its former address or in group-nodes. If it has moved, list its address. "

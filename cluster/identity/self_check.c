@@ -94,12 +94,24 @@ struct identity_note self_check_note(const struct cluster *c)
     };
 }
 
+/* Replicas look for their master where their own lists say. If it won a term elsewhere, it could neither commit nor be replaced. */
+static bool is_unreachable_master(const struct cluster *c)
+{
+    if (!node_is_voter(c->myself) || !sync_is_active(c) || c->sync->own->record.member_count == 1)
+        return false;
+    for (size_t i = 1; i < c->node_count; i++)
+        if (c->nodes[i]->in != NULL)
+            return false;
+    return true;
+}
+
 /* The list says where a group's node is. A process elsewhere must not take its place just because it is frozen or restarting. */
 bool self_check_is_misplaced(const struct cluster *c)
 {
     const struct identity_state *s = c->identity;
 
-    return cluster_is_group(c) && s->is_checking && s->probe.host[0] != '\0' && !s->probe.found_myself && !group_has_found_myself(c);
+    return cluster_is_group(c) && s->is_checking && s->probe.host[0] != '\0' && !s->probe.found_myself &&
+           (!group_has_found_myself(c) || is_unreachable_master(c));
 }
 
 static void tell_driver(struct cluster *c)

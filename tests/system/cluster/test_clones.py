@@ -75,6 +75,24 @@ def unlisted_clone() -> None:
         true(int(field(master, "sync_term")) < int(field(clone, "sync_term")), "the clone's term does not count in the group")
 
 
+@test("a clone of a group's frozen master wins no term at an address that only its own list has")
+def clone_of_frozen_master() -> None:
+    with Group() as group:
+        original, clone = group.master(), group.new_node()
+        others = [node for node in group.nodes if node is not original]
+        wait_in_sync(original, *others)
+        must(original, "SET", "key", "kept")
+        clone.folder = snapshot_of(original)
+        original.pause()
+        clone.options["group_nodes"] = [node.address for node in (clone, *others)]
+        clone.start()
+        master = serving_master(others)
+        original.resume()
+        wait_in_sync(master, original, *[node for node in others if node is not master])
+        equal(ask(master, "GET", "key"), "kept")
+        true("Won term" not in clone.log_tail(1000), "the clone has not led the group")
+
+
 @test("a replica whose clone has run while it was paused becomes a member again")
 def paused_original() -> None:
     with shard(3, True) as (master, replica, other):
