@@ -63,7 +63,7 @@ def unlisted_clone() -> None:
         with clone.connect(timeout=60) as client:
             original.start()
             equal(client.socket.recv(1), b"", "the clone closes its clients when it becomes a replica")
-        true(field(clone, "node_id") != name, "the clone has taken a new ID")
+        wait_until(lambda: field(clone, "node_id") != name, 30, "the clone takes a new ID")  # a failover may have demoted it before
         wait_field(original, "node_identity", "ok")
         equal(field(original, "node_id"), name)
         for node in group.nodes[:3]:
