@@ -1,4 +1,5 @@
 """A master that cannot serve is replaced, although it still answers on the bus. Its clients notice, and it returns as a replica."""
+import contextlib
 import os
 import subprocess
 
@@ -6,7 +7,7 @@ from harness import http
 from harness.group import Group
 from harness.in_sync import Appender, ask, field
 from harness.netns import Network, NetworkServer
-from harness.resp import Connection
+from harness.resp import Connection, ConnectionLost
 from harness.runner import equal, test, true
 from harness.server import REDIS, Server, must, temporary_folder, wait_until
 from harness.shards import complaints
@@ -78,6 +79,13 @@ def _() -> None:
             true("health_changed status=" in f.read(), "the lines were written afterwards")
 
 
+def redirects(node: Server) -> bool:
+    """A sick master may still fence itself after its replica has taken over, until it learns of that."""
+    with contextlib.suppress(ConnectionLost):
+        return ask(node, "GET", KEY).startswith("-MOVED")
+    return False
+
+
 @test("an idle master whose store cannot be read is replaced by the replica that has room, and then redirects")
 def _() -> None:
     with sick_shard(replicas=2) as shard:
@@ -88,7 +96,7 @@ def _() -> None:
         former = shard.wait_replaced()
         equal((shard.master.port, causes(former)), (roomy.port, {"store_stalled"}))
         wait_until(lambda: http.metrics(former)["cairn_health_fenced"] == {(): 0}, 30, "the former master accepts clients")
-        wait_until(lambda: ask(former, "GET", KEY).startswith("-MOVED"), 30, "it redirects them")
+        wait_until(lambda: redirects(former), 30, "it redirects them")
         shard.heal()
 
 
