@@ -91,7 +91,9 @@ class Appender(threading.Thread):
     def check(self, master: Server) -> None:
         """Stops, and compares: every acknowledged number is in the list, once and in order."""
         self.stop()
-        wait_until(lambda: not ask(master, "LLEN", self.key).startswith("-"), 30, "the master serves the list")
+        with contextlib.suppress(AssertionError):
+            wait_until(lambda: not ask(master, "LLEN", self.key).startswith("-"), 30, "the master serves the list")
+        true(not (reply := ask(master, "LLEN", self.key)).startswith("-"), f"the master answers {reply}\n{master.log_tail(30)}")
         with master.connect() as c:
             found = [int(number) for number in c.must("LRANGE", self.key, 0, -1)]
         equal(found, sorted(set(found)), "the order of the list")
