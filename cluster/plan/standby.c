@@ -186,10 +186,28 @@ static bool newcomers_are_complete(struct draft *d)
 
 /* ---- Leaving ---- */
 
+/* Nodes that miss a removal could follow a promotion of the removed node, if they are most of their region (regions.md, rule R8). */
+static bool most_would_miss_removal(const struct draft *d)
+{
+    size_t active = 0, down = 0;
+
+    for (size_t i = 0; i < d->inventory->count; i++) {
+        const struct inventory_node *n = &d->inventory->nodes[i];
+
+        active += n->is_member && !n->is_standby;
+        down += n->is_member && !n->is_standby && !n->up;
+    }
+    return 2 * down > active;
+}
+
 static bool may_remove(struct draft *d, struct draft_node *n)
 {
     if (!n->is->up && !n->is->failed)
         return draft_hold(d, PLAN_WAIT, n, "Node %s does not answer, but the active region still reaches it.", draft_name(d, n));
+    if (!n->is->up && !d->goal->accepts_risk && most_would_miss_removal(d))
+        return draft_hold(d, PLAN_REFUSED, n,
+                          "Most active nodes are down, and would still follow a promotion of %s. Start or remove them first.",
+                          draft_name(d, n));
     EACH_SHARD (s, d)
         if (n->is->up && d->standby_count > 0 && !d->goal->accepts_risk && !is_covered(d, s, n))
             return false;

@@ -185,6 +185,8 @@ static const struct {
     {PLAN_JOB_CHANGE, "Ax*- By*", "refused: Without h1:1, the shard of h0:1 would have no standby copy."},
     {PLAN_JOB_CHANGE, "Ax*-z*~ By*", "wait: Node h2:1 has no complete standby copy yet."},
     {PLAN_JOB_CHANGE, "Ax*- By*!-", "remove 1, remove 3, done"},
+    {PLAN_JOB_CHANGE, "Ab!c!x*!-", "refused: Most active nodes are down"},
+    {PLAN_JOB_CHANGE, "Ab!x*!-", "remove 2, done"},
     {PLAN_JOB_CHANGE, "A!x*- By*- Cz*-", "refused: Master h0:1 is down"},
     {PLAN_JOB_CHANGE, "Ax* By*- z*+3", "replicate 4>2, remove 3, done"},
     {PLAN_JOB_CHANGE, "Ax* By*- c+3", "refused: Node h4:1 cannot replace a node of another region."},
