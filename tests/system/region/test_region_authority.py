@@ -222,6 +222,7 @@ def lone_survivor() -> None:
             survivor, master = r.east[0], r.masters()[0]
             r.start([survivor])
             wait_until(lambda: "region_adoption" in survivor.state(), 60, "the survivor hears of the promotion")
+            true(leads_nowhere(survivor), "it shows no outdated slot map")
             true("Both regions are active" not in (text := master.tool("check", master.address).stdout), text)
             wait_until(lambda: survivor.state().get("region_adoption") == "provisional", 60, "the survivor follows the west")
             true("serves no clients" in (text := master.tool("check", master.address).stdout), text)
