@@ -36,6 +36,46 @@ struct change {
 
 /* ---- The present state ---- */
 
+/* The silent member with the ID of a node that is being added at another address, or NULL. */
+static const struct census_node *former_place(const struct census *c, const struct census_node *added)
+{
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && added->row.id[0] != '\0'; n++)
+        if (n != added && n->is_member && strcmp(n->row.id, added->row.id) == 0)
+            return n;
+    return NULL;
+}
+
+/* Whether the nodes can be changed now. Listing a node of a cloned group would let it replace the data. */
+static bool is_ready(struct change *c, char why[NET_CALL_PROBLEM_SIZE])
+{
+    const struct census *census = c->census;
+    struct slice reason = info_text_field(census_info(&census->nodes[census->seed]), "group_waiting_for");
+    bool any_moved = false;
+
+    c->master = NULL;
+    for (const struct census_node *n = census->nodes; n < census->nodes + census->count && c->master == NULL; n++)
+        if (n->is_member && !n->row.is_standby && info_text_is(census_info(n), "group_role", "master"))
+            c->master = n;
+    for (size_t i = 0; i < c->wanted->joining_count; i++) {
+        const struct census_node *n = &census->nodes[census->candidates[i]];
+
+        if (former_place(census, n) == NULL)
+            continue;
+        any_moved = true;
+        if (c->master != NULL &&
+            (info_text_is(census_info(n), "node_identity", "checking") ||
+             info_text_number(census_info(n), "group_term") != info_text_number(census_info(c->master), "group_term"))) {
+            snprintf(why, NET_CALL_PROBLEM_SIZE,
+                     "%s does not follow the group. If it is a clone that has run elsewhere, empty its directory", ADDRESS_OF(n));
+            return false;
+        }
+    }
+    if (any_moved)
+        reason = SLICE_LITERAL("If most of its nodes have moved, give every node the new list with CONFIG SET group-nodes");
+    snprintf(why, NET_CALL_PROBLEM_SIZE, "the group has no master. %.*s", (int)reason.size, (const char *)reason.data);
+    return c->master != NULL;
+}
+
 static enum err find_master(struct change *c)
 {
     const struct census_options options = {
@@ -48,15 +88,11 @@ static enum err find_master(struct change *c)
         if (c->census->kind != CENSUS_GROUP)
             return err_set(ERR_INVALID, "%s is not a node of a group", NET_ENDPOINT_TEXT(&c->wanted->seed));
         TRY(census_require_current(c->census));
-        for (size_t i = 0; i < c->census->count; i++) {
-            c->master = &c->census->nodes[i];
-            if (c->master->is_member && !c->master->row.is_standby && info_text_is(census_info(c->master), "group_role", "master"))
-                return OK;
-        }
-        info_text_copy(why, sizeof why, info_text_field(census_info(&c->census->nodes[c->census->seed]), "group_waiting_for"));
+        if (is_ready(c, why))
+            return OK;
         census_free(c->census);
         c->census = NULL;
-        TRY(waiter_pause(&w, "the group has no master. %s", why));
+        TRY(waiter_pause(&w, "%s", why));
     }
 }
 
@@ -88,9 +124,18 @@ static bool is_connected(const struct census_node *n)
     return n->is_member && !n->row.is_failed;
 }
 
+static bool is_named_to_leave(const struct change *c, const struct census_node *n)
+{
+    for (size_t i = 0; i < c->wanted->leaving_count; i++)
+        if (census_node_is_at(n, &c->wanted->leaving[i]))
+            return true;
+    return false;
+}
+
 static enum err inspect_new_node(const struct change *c, struct entry *entry)
 {
     const struct slice info = census_info(entry->node), group = census_info(c->master), id = info_text_field(info, "group_id");
+    const struct census_node *original = former_place(c->census, entry->node);
     struct net_call call = {.to = entry->node->endpoint, .login_is_optional = true};
     enum err e;
 
@@ -106,10 +151,16 @@ static enum err inspect_new_node(const struct change *c, struct entry *entry)
         return err_set(ERR_INVALID, "%s was promoted outside this group: start it with an empty data directory", ADDRESS_OF(entry->node));
     if (!is_connected(entry->node))
         TRY(provision_check_bus(c->admin, &(struct provision){.from = &c->master->endpoint, .to = &entry->node->endpoint}));
-    NET_CALL_ADD(&call, "CONFIG", "GET", "group-witnesses");
+    NET_CALL_ADD(&call, "CONFIG", "GET", "group-*");
     c->admin->call(c->admin->context, &call, 1);
     e = net_call_result(&call);
     entry->is_witness |= lists(setting_of(net_call_reply(&call, 0), "group-witnesses"), entry->node);
+    if (e == OK && original != NULL && !is_named_to_leave(c, original) &&
+        lists(setting_of(net_call_reply(&call, 0), "group-nodes"), original))
+        e = err_set(ERR_INVALID,
+                    "%s has the ID of %s, and lists that node too. If it is a clone, start it with an empty data directory. If it has "
+                    "moved, use replace",
+                    ADDRESS_OF(entry->node), ADDRESS_OF(original));
     net_call_fini(&call);
     return e;
 }
@@ -125,19 +176,8 @@ static bool is_added(const struct change *c, size_t index)
 /* Whether a member is being added at another address, so that its former one leaves the list. */
 static bool has_moved(const struct change *c, const struct census_node *n)
 {
-    for (size_t i = 0; i < c->wanted->joining_count && n->row.id[0] != '\0'; i++) {
-        const struct census_node *added = &c->census->nodes[c->census->candidates[i]];
-
-        if (added != n && strcmp(added->row.id, n->row.id) == 0)
-            return true;
-    }
-    return false;
-}
-
-static bool is_named_to_leave(const struct change *c, const struct census_node *n)
-{
-    for (size_t i = 0; i < c->wanted->leaving_count; i++)
-        if (census_node_is_at(n, &c->wanted->leaving[i]))
+    for (size_t i = 0; i < c->wanted->joining_count; i++)
+        if (former_place(c->census, &c->census->nodes[c->census->candidates[i]]) == n)
             return true;
     return false;
 }

@@ -22,6 +22,7 @@
 #include "cluster/group/waiting.h"
 #include "cluster/region/adoption.h"
 #include "cluster/region/removal.h"
+#include "cluster/sync/quorum.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
@@ -116,20 +117,25 @@ static void learn_record(struct cluster *c, const char *sender, const struct hel
 }
 
 /*
- * Anybody can connect, such as promoted clones of the standby. Their record cannot be in force while most of its witnesses answer at their
- * own addresses without it. If these nodes are only late, their next answers have it.
+ * Anybody can connect, such as a node of a cloned group, or promoted clones of the standby. Their record cannot be in force while most of
+ * its witnesses answer at their own addresses without it. If these nodes are only late, their next answers have it.
  */
 static bool witnesses_deny(const struct cluster *c, const struct sync_record *record)
 {
     unsigned denials = 0;
 
-    for (unsigned i = 0; i < record->witness_count && sync_region_is_ahead(c, record); i++) {
+    for (unsigned i = 0; i < record->witness_count; i++) {
         const struct node *n = node_find(c, record->witnesses[i]);
         const struct contact *k = n != NULL ? contact_of(c, n) : NULL;
 
-        denials += contact_leads_to(c, k, n) && !sync_region_is_ahead(c, &k->hello.record);
+        denials += contact_leads_to(c, k, n) && sync_record_compare(&contact_hello_of(c, n)->record, record) < 0;
     }
     return 2 * denials > record->witness_count;
+}
+
+bool group_does_without(const struct cluster *c, const struct node *n)
+{
+    return c->ok && group_record(c) != NULL && quorum_is_present(c, group_record(c)) && !contact_leads_to(c, contact_of(c, n), n);
 }
 
 static void on_hello(struct cluster *c, const struct link *l, const struct codec_header *header, struct slice bytes)
@@ -165,6 +171,9 @@ bool group_takes_message(struct cluster *c, struct link *l, const struct codec_h
         link_close(c, l);
         return true;
     }
+    if ((header->type == CODEC_SYNC_ASK || header->type == CODEC_SYNC_STORE) && sender != membership_master(c) &&
+        group_does_without(c, sender))
+        return true;
     if (header->type == CODEC_MFSTART)
         return !switchover_accepts_start(c, sender);
     return header->type == CODEC_MEET || header->type == CODEC_UPDATE || header->type == CODEC_AUTH_REQUEST;

@@ -12,6 +12,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/failover_state.h"
+#include "cluster/group/group_step.h"
 #include "cluster/identity/self_check.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
@@ -101,11 +102,22 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
     return has_flag(note, IDENTITY_CONFIRMED) || contradicts_map(c, n, h);
 }
 
+/* Rule 11. If this node had really gone back in time, the peers at their listed addresses would say so. */
+static bool comes_from_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct identity_note *note)
+{
+    const struct watermark own = self_check_note(c).own;
+
+    return cluster_is_group(c) && link_is_inbound(l) && c->is_confirmed && note->addressee == identity_note_addressee(c->myself->id) &&
+           watermark_is_behind(&own, &note->remembered) && group_does_without(c, n);
+}
+
 static enum identity_verdict judge(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
                                    const struct identity_note *note)
 {
     const struct identity_note *admitted = &n->identity.note;
 
+    if (comes_from_cloned_group(c, n, l, note))
+        return IDENTITY_UNDECIDED;
     /* This node's own map may have been too old to show the contradiction when it admitted the process. */
     if (l->identity.run != 0 && l->identity.run == admitted->run)
         return !has_flag(admitted, IDENTITY_CONFIRMED) && follows_own_replica(c, n, h) && is_outdated(c, n, h, admitted)
@@ -131,7 +143,9 @@ static void refuse(struct cluster *c, struct link *l, struct node *n, const stru
     if (run != 0 && run != n->identity.rival)
         action_log(c, LOG_WARNING, "Ignoring a process with the ID of node %s, from %s with port %u, because %s", n->id,
                    link_is_inbound(l) ? l->peer_ip : node_host(c, l->node), h->port,
-                   l->identity.verdict == IDENTITY_OUTDATED ? "its directory is an old copy" : "that node is still connected");
+                   l->identity.verdict == IDENTITY_OUTDATED ? "its directory is an old copy"
+                   : may_be_running(c, n)                   ? "that node is still connected"
+                                                            : "its state does not fit that of the other nodes");
     if (run != 0)
         n->identity.rival = run;
     if (!link_is_inbound(l) || !l->identity.is_capable) { /* an older release would take any PONG for a lease */

@@ -93,6 +93,54 @@ def clone_of_frozen_master() -> None:
         true("Won term" not in clone.log_tail(1000), "the clone has not led the group")
 
 
+@test("a node of a cloned group with later terms changes nothing in a group whose own node is down, and add refuses it", seconds=240)
+def node_of_cloned_group() -> None:
+    for production_restarts in False, True:  # it then remembers no later state of production's nodes
+        with Group(cluster_secret="the secret of production") as group:
+            wait_in_sync(master := group.master(), *[node for node in group.nodes if node is not master])
+            clones = [group.new_node(cluster_secret="the secret of the clones") for _ in group.nodes]
+            for node in group.nodes:
+                equal(node.stop(), 0)
+            for original, clone in zip(group.nodes, clones):
+                shutil.copytree(original.folder, clone.folder, dirs_exist_ok=True)
+                clone.options["group_nodes"] = [node.address for node in clones]
+            for node in [] if production_restarts else group.nodes:
+                node.start()
+            for node in clones:
+                node.start()
+            for _ in range(6):
+                must(clone := serving_master(clones), "SET", "key", "staging")
+                wait_in_sync(clone, *[node for node in clones if node is not clone])
+                must(clone, "FAILOVER")
+                wait_field(clone, "role", "slave")
+            clone = serving_master(clones)
+            for node in clones:
+                node.kill()
+            for node in group.nodes if production_restarts else []:
+                node.start()
+            original = group.nodes[clones.index(clone)]
+            others = [node for node in group.nodes if node is not original]
+            wait_in_sync(master := serving_master(group.nodes), *[node for node in group.nodes if node is not master])
+            equal(original.stop(), 0)
+            must(master := serving_master(others), "CONFIG", "SET", "sync-replica-timeout", 200)
+            must(master, "SET", "key", "production")
+            clone.options.update(cluster_secret="the secret of production", group_nodes=[node.address for node in (clone, *others)])
+            text = tool("add", master.address, clone.start().address, "--timeout", 4, status=1)
+            true("a clone that has run elsewhere" in text, text)
+            equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
+
+
+@test("add does not take an image of a stopped node for that node if its list has both")
+def image_of_stopped_node() -> None:
+    with Group() as group:
+        master, image = group.master(), group.new_node()
+        original = next(node for node in group.nodes if node is not master)
+        equal(original.stop(), 0)
+        shutil.copytree(original.folder, image.folder, dirs_exist_ok=True)
+        image.options["group_nodes"] = [node.address for node in (*group.nodes, image)]
+        true("lists that node too" in (text := tool("add", master.address, image.start().address, status=1)), text)
+
+
 @test("a replica whose clone has run while it was paused becomes a member again")
 def paused_original() -> None:
     with shard(3, True) as (master, replica, other):
