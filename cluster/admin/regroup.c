@@ -71,9 +71,20 @@ static bool is_ready(struct change *c, char why[NET_CALL_PROBLEM_SIZE])
         }
     }
     if (any_moved)
-        reason = SLICE_LITERAL("If most of its nodes have moved, give every node the new list with CONFIG SET group-nodes");
+        reason = slice_str(
+            "Start the nodes that are down. Only if most nodes have moved and none is a clone, give every node the new list with "
+            "CONFIG SET group-nodes");
     snprintf(why, NET_CALL_PROBLEM_SIZE, "the group has no master. %.*s", (int)reason.size, (const char *)reason.data);
     return c->master != NULL;
+}
+
+/* A master that has moved closes its clients when it steps down, so one failure says little. */
+static bool all_added_answer(const struct change *c)
+{
+    for (size_t i = 0; i < c->wanted->joining_count; i++)
+        if (!c->census->nodes[c->census->candidates[i]].answered)
+            return false;
+    return true;
 }
 
 static enum err find_master(struct change *c)
@@ -83,12 +94,12 @@ static enum err find_master(struct change *c)
     struct waiter w = {.admin = c->admin};
     char why[NET_CALL_PROBLEM_SIZE];
 
-    for (;;) {
+    for (bool is_first = true;; is_first = false) {
         TRY(census_take(c->admin, &options, &c->census));
         if (c->census->kind != CENSUS_GROUP)
             return err_set(ERR_INVALID, "%s is not a node of a group", NET_ENDPOINT_TEXT(&c->wanted->seed));
         TRY(census_require_current(c->census));
-        if (is_ready(c, why))
+        if (is_ready(c, why) && (!is_first || all_added_answer(c)))
             return OK;
         census_free(c->census);
         c->census = NULL;
