@@ -326,6 +326,8 @@ static void receive_sync(struct cluster *c, struct incoming *in)
     /* A node that has joined a removed region has that record before it has the generation, so its messages still get here. */
     if (cluster_is_group(c) && sync_region_is_ahead(c, &body.record) && !adoption_trusts_record(c, in->h.sender, &body.record))
         return;
+    if (cluster_is_group(c) && group_ignores_sync(c, in->sender, l, &body))
+        return;
     if (in->h.type != CODEC_SYNC_ANSWER) {
         witness_on_request(c, in->sender, l, &in->h, &body);
         return;

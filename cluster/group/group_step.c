@@ -22,7 +22,6 @@
 #include "cluster/group/waiting.h"
 #include "cluster/region/adoption.h"
 #include "cluster/region/removal.h"
-#include "cluster/sync/quorum.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/sync_region.h"
 #include "cluster/sync/sync_shard.h"
@@ -133,9 +132,27 @@ static bool witnesses_deny(const struct cluster *c, const struct sync_record *re
     return 2 * denials > record->witness_count;
 }
 
-bool group_does_without(const struct cluster *c, const struct node *n)
+/* A contact tells only the ID of the process at an address. The link that this node has dialled there tells its run. */
+static bool is_at_listed_address(const struct cluster *c, const struct node *n, const struct link *l)
 {
-    return c->ok && group_record(c) != NULL && quorum_is_present(c, group_record(c)) && !contact_leads_to(c, contact_of(c, n), n);
+    const uint64_t run = n->out != NULL ? n->out->identity.run : 0;
+
+    return !link_is_inbound(l) || (contact_leads_to(c, contact_of(c, n), n) && (run == 0 || run == l->identity.run));
+}
+
+bool group_ignores_sync(const struct cluster *c, const struct node *sender, const struct link *l, const struct codec_sync *body)
+{
+    if (group_record(c) == NULL || !contact_is_listed(c, sender) || is_at_listed_address(c, sender, l))
+        return false;
+    return sync_record_compare(&body->record, group_record(c)) > 0 || sender != membership_master(c);
+}
+
+/* The record of a listed node comes from its listed address. Only a promotion is urgent, and may come from nodes that have moved. */
+static bool takes_unasked(const struct cluster *c, const char *sender, const struct sync_record *record)
+{
+    const struct node *n = node_find(c, sender);
+
+    return (n == NULL || !contact_is_listed(c, n) || sync_region_is_ahead(c, record)) && !witnesses_deny(c, record);
 }
 
 static void on_hello(struct cluster *c, const struct link *l, const struct codec_header *header, struct slice bytes)
@@ -146,7 +163,7 @@ static void on_hello(struct cluster *c, const struct link *l, const struct codec
         return;
     c->group->answer_on = l->id;
     contact_on_news(c, &h);
-    if (!witnesses_deny(c, &h.record))
+    if (takes_unasked(c, header->sender, &h.record))
         learn_record(c, header->sender, &h);
     if (group_includes(c, &h))
         membership_on_hello(c, header, &h);
@@ -171,9 +188,6 @@ bool group_takes_message(struct cluster *c, struct link *l, const struct codec_h
         link_close(c, l);
         return true;
     }
-    if ((header->type == CODEC_SYNC_ASK || header->type == CODEC_SYNC_STORE) && sender != membership_master(c) &&
-        group_does_without(c, sender))
-        return true;
     if (header->type == CODEC_MFSTART)
         return !switchover_accepts_start(c, sender);
     return header->type == CODEC_MEET || header->type == CODEC_UPDATE || header->type == CODEC_AUTH_REQUEST;

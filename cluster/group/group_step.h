@@ -29,8 +29,8 @@ void group_send(struct cluster *c);
 /* Whether this process answers at one of the addresses that it dials. */
 bool group_has_found_myself(const struct cluster *c);
 
-/* Whether the group serves while n is silent at its address. A process with n's ID elsewhere may then come from a clone of the group. */
-bool group_does_without(const struct cluster *c, const struct node *n);
+/* Whether this request or answer comes from a process that is not at the sender's listed address, and could change the record. */
+bool group_ignores_sync(const struct cluster *c, const struct node *sender, const struct link *l, const struct codec_sync *body);
 
 /* This node has turned out to be a copy, and has taken a new node id. */
 void group_on_new_id(struct cluster *c);

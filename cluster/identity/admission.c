@@ -12,7 +12,6 @@
 #include "cluster/bus/message.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/failover_state.h"
-#include "cluster/group/group_step.h"
 #include "cluster/identity/self_check.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
@@ -102,13 +101,11 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
     return has_flag(note, IDENTITY_CONFIRMED) || contradicts_map(c, n, h);
 }
 
-/* Rule 11. If this node had really gone back in time, the peers at their listed addresses would say so. */
-static bool comes_from_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct identity_note *note)
+/* Rule 11. If this node has really gone back in time, the process at the listed address says so when this node dials it. */
+static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct identity_note *note)
 {
-    const struct watermark own = self_check_note(c).own;
-
-    return cluster_is_group(c) && link_is_inbound(l) && c->is_confirmed && note->addressee == identity_note_addressee(c->myself->id) &&
-           watermark_is_behind(&own, &note->remembered) && group_does_without(c, n);
+    return cluster_is_group(c) && link_is_inbound(l) && (n->out == NULL || n->out->identity.run != note->run) &&
+           note->addressee == identity_note_addressee(c->myself->id) && self_check_is_contradicted(c, note);
 }
 
 static enum identity_verdict judge(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
@@ -116,7 +113,7 @@ static enum identity_verdict judge(const struct cluster *c, const struct node *n
 {
     const struct identity_note *admitted = &n->identity.note;
 
-    if (comes_from_cloned_group(c, n, l, note))
+    if (may_be_of_cloned_group(c, n, l, note))
         return IDENTITY_UNDECIDED;
     /* This node's own map may have been too old to show the contradiction when it admitted the process. */
     if (l->identity.run != 0 && l->identity.run == admitted->run)

@@ -256,6 +256,14 @@ static bool lacks_own_commit(const struct cluster *c, const struct sync_commit *
            commit->position > (is_only_witness(c) ? c->identity->opened_end : c->identity->found.log_position);
 }
 
+bool self_check_is_contradicted(const struct cluster *c, const struct identity_note *note)
+{
+    const struct watermark own = own_watermark(c);
+
+    return (watermark_is_behind(&own, &note->remembered) || lacks_own_commit(c, &note->commit)) &&
+           !identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED);
+}
+
 void self_check_compare(struct cluster *c, const char *peer, const struct identity_note *note)
 {
     struct identity_state *s = c->identity;
@@ -264,8 +272,7 @@ void self_check_compare(struct cluster *c, const char *peer, const struct identi
 
     if (remembered->version > s->version_heard)
         s->version_heard = remembered->version;
-    if (!(watermark_is_behind(&own, remembered) || lacks_own_commit(c, &note->commit)) ||
-        identity_has_bug(c, IDENTITY_BUG_WATERMARK_IGNORED))
+    if (!self_check_is_contradicted(c, note))
         return;
     s->may_have_rival |= c->is_confirmed; /* it was running, so a clone must have served */
     if (c->is_confirmed)

@@ -18,6 +18,9 @@ void self_check_run(struct cluster *c, enum cluster_event_type type);
 /* The part of a note that describes this process. */
 struct identity_note self_check_note(const struct cluster *c);
 
+/* Whether a note about this node shows a later state than it has. */
+bool self_check_is_contradicted(const struct cluster *c, const struct identity_note *note);
+
 /* The note says what the peer with this ID remembers of this node. */
 void self_check_compare(struct cluster *c, const char *peer, const struct identity_note *note);
 

@@ -128,6 +128,11 @@ def node_of_cloned_group() -> None:
             text = tool("add", master.address, clone.start().address, "--timeout", 4, status=1)
             true("a clone that has run elsewhere" in text, text)
             equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
+            for node in others:
+                node.kill()
+            master = serving_master([node.start() for node in others])
+            wait_in_sync(master, *[node for node in (*others, original.start()) if node is not master])
+            equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
 
 
 @test("add does not take an image of a stopped node for that node if its list has both")
