@@ -99,8 +99,11 @@ static enum err find_master(struct change *c)
         if (c->census->kind != CENSUS_GROUP)
             return err_set(ERR_INVALID, "%s is not a node of a group", NET_ENDPOINT_TEXT(&c->wanted->seed));
         TRY(census_require_current(c->census));
-        if (is_ready(c, why) && (!is_first || all_added_answer(c)))
-            return OK;
+        if (is_ready(c, why)) {
+            if (!is_first || all_added_answer(c))
+                return OK;
+            snprintf(why, sizeof why, "a node that is to be added does not answer");
+        }
         census_free(c->census);
         c->census = NULL;
         TRY(waiter_pause(&w, "%s", why));
