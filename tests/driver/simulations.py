@@ -148,7 +148,7 @@ RUNS = [
     *[Run(f"the failovers of seed {seed} keep their promises", f"--failover --seed {seed}") for seed in (7081812, 7113450, 7119887)],
     # Some of these leave slots to an operator (see the known limits in docs/internals/cluster.md).
     *[Run(f"the slot migrations of seed {seed} keep their promises", f"--moving --seed {seed}")
-      for seed in (21024, 22837, 23666, 25933, 26639, 31890, 50403, 752523085)],
+      for seed in (21024, 22837, 23666, 25933, 26639, 31890, 50403, 752523085, 959432057)],
     Run("a replica that takes over just after it has adopted a promotion deletes its surplus keys", "--regions --seed 336"),
     Run("a replica that takes over deletes the keys of a lost slot that it received after the claim", "--moving --seed 401744"),
     Run("a replica that takes over deletes the keys of a lost slot that came with a full sync", "--regions --seed 700626"),

@@ -398,6 +398,8 @@ const char *stock_untidy(const struct stock *k)
                 return strcat(text, " is claimed, and no majority agrees");
             if (cluster_slot_arriving(core, slot) || cluster_slot_dropping(core, slot))
                 return strcat(text, cluster_slot_arriving(core, slot) ? " is still arriving" : " is still being dropped");
+            kept |= k->nodes[i].master >= 0 && node_at(k, (unsigned)k->nodes[i].master)->core != NULL &&
+                    is_for_operator(k, (unsigned)k->nodes[i].master, at); /* a replica has whatever its master keeps */
             if (!kept && core->owner[slot] != mine && k->nodes[i].slots[at].count > 0)
                 return strcat(text, " has keys that are another's");
             if (k->nodes[i].frozen[at])
