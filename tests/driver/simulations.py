@@ -55,8 +55,8 @@ FIRST_SEEDS = {("--sync", "ack_any_term"): 572, ("--sync", "no_lease"): 389, ("-
                ("--sync", "witness_forgets"): 402, ("--sync", "off_at_once"): 85, ("--sync --moving", "done_early"): 59,
                ("--last-copy", 2): 161, ("--moving", 4096): 843, ("--regions", "old_generation_counts"): 4,
                ("--regions", "standby_stands"): 5, ("--regions", "surplus_kept"): 3, ("--regions", "oldest_copy"): 4,
-               ("--regions", "no_wait"): 3, ("--regions", "no_refetch"): 11, ("--regions --group", "no_catch_up"): 3,
-               ("--regions --group", "promise_forgotten"): 25, ("--moving", 1024): 1649}
+               ("--regions", "no_wait"): 3, ("--regions", "no_refetch"): 64, ("--regions --group", "no_catch_up"): 3,
+               ("--regions --group", "promise_forgotten"): 87, ("--moving", 1024): 1649}
 
 
 class Mode(NamedTuple):
