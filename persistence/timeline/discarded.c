@@ -7,6 +7,8 @@
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
 
+#include <inttypes.h>
+
 /* The first master of a promotion may be known only from a successor's log. */
 static const struct catalog_history *first_master(const struct catalog *c, const struct catalog_history *h)
 {
@@ -86,15 +88,21 @@ static bool look_for_frame(void *context, const struct frame *f)
     return f->head.start < s->position;
 }
 
-/* The same by the archive: its master had logged a frame that the promoted node lacks before it confirmed the removal. */
-static bool was_removed_in(const struct catalog *c, const struct catalog_run *r, size_t promoted)
+/*
+ * The archive shows the same if a run's notes confirm the removal, and the first frame after the fork is older than that confirmation.
+ * The promoted node lacks that frame, so it cannot be a standby that was added later.
+ */
+static bool was_removed_in(const struct catalog *c, const struct catalog_run *r, size_t promoted, enum err *failure)
 {
     struct frame_after s = {.position = first_master(c, &c->histories[promoted])->fork, .time_ms = INT64_MAX};
+    enum err e;
 
     if (r->notes.generation.confirmed_ms <= ARCHIVE_CONFIRMED_NEVER || !passes_fork(c, r->history, r->run.reached, promoted))
         return false;
-    if (catalog_frames(c, r, s.position > r->first ? s.position : r->first, look_for_frame, &s) != OK)
-        err_clear(); /* damage spoils only the restores that need the segment */
+    e = catalog_frames(c, r, s.position > r->first ? s.position : r->first, look_for_frame, &s);
+    if (e != OK)
+        *failure = err_context(e, "cannot tell whether generation %" PRIu64 " was the promotion of a removed standby",
+                               c->histories[promoted].generation.number);
     return s.time_ms <= r->notes.generation.confirmed_ms;
 }
 
@@ -139,14 +147,17 @@ static bool run_refutes(const struct catalog *c, const struct catalog_run *r, si
            (r->notes.changes.count > 0 && has_forgotten(c, r, h) && went_on(c, r, promoted, peers_time(r)));
 }
 
-static bool is_refuted(const struct catalog *c, size_t promoted)
+static bool is_refuted(const struct catalog *c, size_t promoted, enum err *failure)
 {
     bool refuted = c->histories[promoted].generation.number == c->options.ignored_generation;
+    enum err e = OK;
 
     for (size_t i = 0; i < c->backup_count && !refuted; i++)
         refuted = backup_refutes(c, &c->backups[i], promoted) || was_removed_before(c, &c->backups[i], promoted);
     for (size_t i = 0; i < c->run_count && !refuted; i++)
-        refuted = run_refutes(c, &c->runs[i], promoted) || was_removed_in(c, &c->runs[i], promoted);
+        refuted = run_refutes(c, &c->runs[i], promoted) || was_removed_in(c, &c->runs[i], promoted, &e);
+    if (!refuted && e != OK)
+        *failure = e;
     return refuted;
 }
 
@@ -193,12 +204,12 @@ static bool spread(struct catalog *c)
     return s.changed;
 }
 
-bool discarded_find(struct catalog *c)
+bool discarded_find(struct catalog *c, enum err *failure)
 {
     bool any = false;
 
     for (size_t i = 0; i < c->history_count; i++)
-        if (!c->histories[i].discarded && generations_is_first(c, i) && is_refuted(c, i))
+        if (!c->histories[i].discarded && generations_is_first(c, i) && is_refuted(c, i, failure))
             any = c->histories[i].discarded = true;
     while (any && spread(c))
         continue;

@@ -10,7 +10,10 @@
 
 #include "persistence/timeline/catalog.h"
 
-/* Sets `discarded` of the histories, which have preliminary owners. Returns whether it has found more. */
-bool discarded_find(struct catalog *c);
+/*
+ * Sets `discarded` of the histories, which have preliminary owners. Returns whether it has found more. If a promotion cannot be judged
+ * because the log cannot be read, *failure becomes that error.
+ */
+bool discarded_find(struct catalog *c, enum err *failure);
 
 #endif

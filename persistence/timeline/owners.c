@@ -27,7 +27,7 @@
 
 #include <stdlib.h>
 
-enum { SWITCH_MS_MAX = 2000 }; /* for which both are masters in a planned switch by two REPLICAOF commands */
+enum { SWITCH_MS_MAX = 2000 };       /* for which both are masters in a planned switch by two REPLICAOF commands */
 enum { STRAY_MS_MAX = 3600 * 1000 }; /* an old master that takes writes for longer may have had the real data */
 
 struct grouping {
@@ -552,7 +552,7 @@ enum err owners_assign(struct catalog *c)
     copies_find(c, order, count);
     do /* a second promotion with the same number joins its real owner only when the first is out of the way */
         group_all(&g, order, count);
-    while (discarded_find(c) || copy_promoted_find(c) || copy_backups_find(c) || copies_find_outdated(c, has_writes_after, &g));
+    while (discarded_find(c, &g.failure) || copy_promoted_find(c) || copy_backups_find(c) || copies_find_outdated(c, has_writes_after, &g));
     for (size_t i = 0; i < c->owner_count; i++)
         fold_if_redundant(&g, i);
     free(g.group);

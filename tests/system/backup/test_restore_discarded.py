@@ -2,10 +2,11 @@
 import json
 import shutil
 import time
+from pathlib import Path
 from typing import Any
 
 from harness.cluster_tool import tool
-from harness.in_sync import ask, wait_field
+from harness.in_sync import ask, field, wait_field
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, start_with_files_from_before_standby
 from harness.replicas import wait_caught_up
 from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, wait_restorable, write
@@ -326,6 +327,23 @@ def _() -> None:
         text = repository.run("export", "--until=latest", "latest", temporary_folder() + "/dump.rdb", status=1)
         true("choose one with --owner" in text, text)
         equal(keys(repository, "--until=latest", f"--owner={discarded_owners(repository)[0]}"), "old test")
+
+
+@test("latest is refused if the part of the archive is damaged that shows the removal of a promoted standby", seconds=400)
+def _() -> None:
+    with RegionGroup(**archiving(repository := Repository())) as r:
+        remove_stopped_west(r, repository)
+        wait_archived(r)
+        production = field(r.masters()[0], "master_replid")
+        lose_active_region(r)
+        write(r, "test")
+        repository.backup(r.masters()[0])
+        wait_archived(r)
+    for segment in Path(repository.path).glob(f"log/{production}-*/*.log"):
+        segment.write_bytes(bytes(segment.stat().st_size))
+    for options in ["--until=latest"], []:
+        text = repository.run("export", *options, "latest", temporary_folder() + "/dump.rdb", status=1)
+        true("cannot tell whether generation 2" in text, text)
 
 
 @test("the archive of a running group discards a standby that is promoted after its removal, without a new backup", seconds=400)

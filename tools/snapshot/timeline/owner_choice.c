@@ -193,12 +193,25 @@ enum err owner_choice_check_rivals(const struct owner_request *q, size_t owner)
     return OK;
 }
 
+static bool has_backups_of_two_regions(const struct catalog *c, size_t owner)
+{
+    const struct catalog_backup *newest = c->owners[owner].newest;
+
+    for (const struct catalog_backup *b = c->backups; newest != NULL && b < c->backups + c->backup_count; b++)
+        if (b->owner == owner && generations_differ(&c->histories[b->histories[0]], &c->histories[newest->histories[0]]))
+            return true;
+    return false;
+}
+
 enum err owner_choice_check_promotions(const struct owner_request *q, size_t owner)
 {
     enum err e;
 
     if (q->options->owner != NULL || q->options->ignored_generation != 0)
         return OK;
+    if (q->catalog->log_damage != NULL && !q->until->wanted && has_backups_of_two_regions(q->catalog, owner))
+        return err_set(ERR_CORRUPT, "the archived log is damaged (%s), and may be needed to tell which region counts: name the backup",
+                       q->catalog->log_damage);
     e = rivals_check_promotions(q->catalog, owner, q->until);
     if (e == OK)
         return OK;
