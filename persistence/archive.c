@@ -90,15 +90,15 @@ enum err archive_save(struct vfs *vfs, const char *dir, const struct archive_run
     return save_as(vfs, dir, name, r);
 }
 
-enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archive_run *r)
+static enum err record_save(struct vfs *vfs, const char *dir, const struct archive_run *r, const char *file)
 {
     char path[VFS_PATH_MAX];
 
     archive_path(r, dir, path);
-    return save_as(vfs, path, ARCHIVE_STOPPED_FILE, r);
+    return save_as(vfs, path, file, r);
 }
 
-enum err archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out)
+static enum err record_is_current(struct vfs *vfs, const char *dir, const struct archive_run *r, const char *file, bool *out)
 {
     char path[VFS_PATH_MAX], name[ARCHIVE_NAME_BYTES + 8];
     struct archive_run saved = {.reached = 0};
@@ -107,12 +107,32 @@ enum err archive_has_stopped(struct vfs *vfs, const char *dir, const struct arch
 
     archive_path(r, dir, path);
     run_name(r, SUFFIX, name);
-    e = atomic_file_read(vfs, path, ARCHIVE_STOPPED_FILE, TEXT_BYTES_MAX, &text);
+    e = atomic_file_read(vfs, path, file, TEXT_BYTES_MAX, &text);
     if (e == OK && archive_parse(buf_slice(&text), name, &saved) != OK)
         e = err_set(ERR_CORRUPT, "the file was altered or truncated, and may be deleted");
     buf_free(&text);
     *out = e == OK && saved.reached == r->reached && saved.reached_ms == r->reached_ms;
-    return e == OK || e == ERR_NOT_FOUND ? OK : err_context(e, "%s/" ARCHIVE_STOPPED_FILE, path);
+    return e == OK || e == ERR_NOT_FOUND ? OK : err_context(e, "%s/%s", path, file);
+}
+
+enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archive_run *r)
+{
+    return record_save(vfs, dir, r, ARCHIVE_STOPPED_FILE);
+}
+
+enum err archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out)
+{
+    return record_is_current(vfs, dir, r, ARCHIVE_STOPPED_FILE, out);
+}
+
+enum err archive_save_replacement(struct vfs *vfs, const char *dir, const struct archive_run *r)
+{
+    return record_save(vfs, dir, r, ARCHIVE_REPLACED_FILE);
+}
+
+enum err archive_is_replaced(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out)
+{
+    return record_is_current(vfs, dir, r, ARCHIVE_REPLACED_FILE, out);
 }
 
 /* ---- All runs ---- */

@@ -3,7 +3,8 @@
  *
  *   log/<replid>-<first>.run    a run: what one master wrote of the history <replid>, from position <first> (20 digits) on, without a gap
  *   log/<replid>-<first>/       its segments, sealed (persistence/segment.h), `history` (persistence/history.h)
- *                               and `notes` (persistence/archive_notes.h). `stopped` has the run's text as of its master's last clean stop
+ *                               and `notes` (persistence/archive_notes.h). `stopped` and `replaced` are copies of the run's text, made at
+ *                               its master's last clean stop, and by a node that has seen another master take over without archiving
  *
  * The text of a run is replaced as a whole when more has been archived:
  *
@@ -24,6 +25,7 @@
 enum { ARCHIVE_NAME_BYTES = HISTORY_ID_BYTES + 1 + 20, ARCHIVE_GENERATION = 1, ARCHIVE_RUNS_MAX = 1 << 20 };
 #define ARCHIVE_FOLDER "log"
 #define ARCHIVE_STOPPED_FILE "stopped"
+#define ARCHIVE_REPLACED_FILE "replaced"
 
 struct archive_run {
     char replid[HISTORY_ID_BYTES + 1];
@@ -73,6 +75,10 @@ enum err archive_load(struct vfs *vfs, const char *dir, const struct archive_run
 /* Records that the master is stopping, so that nobody waits for its next round. Any later round makes the record void. */
 enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
 enum err archive_has_stopped(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out) WARN_UNUSED;
+
+/* Records that the run's end is not the latest state, because its master has a successor. Any later round makes the record void. */
+enum err archive_save_replacement(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
+enum err archive_is_replaced(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out) WARN_UNUSED;
 
 /* The text, and back. */
 void archive_format(const struct archive_run *r, struct buf *out);

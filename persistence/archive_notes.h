@@ -5,7 +5,7 @@
  *
  *   cairn-notes 1                 2 if it has a `group` line, 3 if it has a `generation` line, 4 if it has a `confirmed` line
  *   started <unix ms>             the server was the master of this history from this time on, at the latest
- *   stepped-down yes|no           it has become a replica since, or a replica has seen it replaced
+ *   stepped-down yes|no           it has become a replica since
  *   interval <seconds>            how often it archives
  *   generation <n> <unix ms>      with regions: struct archive_generation
  *   confirmed <unix ms>           it has removed its standby region, or has found that a promotion was undone
@@ -58,10 +58,10 @@ struct archive_notes {
     msec_t started_ms;
     bool stepped_down;
     struct archive_generation generation;
-    uint32_t interval_s; /* 0: not known */
+    uint32_t interval_s;                   /* 0: not known */
     char group[ARCHIVE_NODE_ID_BYTES + 1]; /* "": not in a group */
-    char node[ARCHIVE_NODE_ID_BYTES + 1]; /* "": not in a cluster */
-    struct buf peers;                     /* ids of ARCHIVE_NODE_ID_BYTES each, without separators */
+    char node[ARCHIVE_NODE_ID_BYTES + 1];  /* "": not in a cluster */
+    struct buf peers;                      /* ids of ARCHIVE_NODE_ID_BYTES each, without separators */
     struct archive_changes changes;
 };
 

@@ -197,6 +197,14 @@ bool catalog_began_with_slots(const struct catalog_run *r)
     return r->notes.changes.count > 0 && r->notes.changes.all[0].time_ms <= r->notes.started_ms + PROMOTION_MS_MAX;
 }
 
+bool catalog_is_end(const struct catalog *c, size_t history)
+{
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].parent == history)
+            return false;
+    return c->histories[history].last_run != NULL;
+}
+
 lsn_t catalog_changed_until(const struct catalog_backup *b, size_t node)
 {
     return node == 0 && b->settings.ends_with_marks ? b->settings.unchanged_since : b->manifest.nodes[node].position;

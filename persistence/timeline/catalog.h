@@ -19,10 +19,10 @@ enum { CATALOG_SILENCE_MS_MAX = 30000 }; /* beyond its archive-interval, for a m
 
 struct catalog_history {
     char replid[HISTORY_ID_BYTES + 1];
-    size_t parent; /* CATALOG_NONE: it has none, or none that is known */
-    lsn_t fork;    /* the parent's log is this history's up to here */
+    size_t parent;  /* CATALOG_NONE: it has none, or none that is known */
+    lsn_t fork;     /* the parent's log is this history's up to here */
     bool ends_list; /* it is the last of a full list of ancestors, so it may have a parent that nobody names */
-    size_t owner;  /* CATALOG_NONE: only its name is known */
+    size_t owner;   /* CATALOG_NONE: only its name is known */
     /* The first and the last time at which a backup or the archive saw it; 0: never. */
     msec_t started_ms, seen_ms;
     bool wrote;                         /* it has writes that its last seen ancestor lacks */
@@ -48,8 +48,9 @@ struct catalog_run {
     lsn_t first;    /* where its segments begin; after a prune that is later than run.begun */
     bool noted;     /* false: an older version wrote it, and there are no notes */
     bool shortened; /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
+    bool replaced;  /* another node has recorded that its master has a successor. It is read only if no successor is known */
     struct archive_notes notes;
-    msec_t *moved_ms; /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
+    msec_t *moved_ms;                  /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
     msec_t moves_from_ms, moves_to_ms; /* outside this time, its shard had the slots with which the notes begin */
     msec_t removed_ms;                 /* from then on, the cluster has gone on without its master (removed.h); 0: never */
 };
@@ -59,9 +60,9 @@ struct catalog_backup {
     char *damage; /* NULL: none. Otherwise what is wrong, and the fields below are not valid */
     struct manifest manifest;
     struct settings settings; /* of its first node */
-    size_t *histories; /* by node */
+    size_t *histories;        /* by node */
     size_t owner;
-    bool partial; /* of one shard of a cluster that has more */
+    bool partial;    /* of one shard of a cluster that has more */
     bool superseded; /* it is never the latest: it was taken in a region that had been replaced, or is outdated */
     /* Its data may be older than its time (stale.h). */
     bool may_lag;
@@ -76,7 +77,7 @@ struct catalog_owner {
     char id[CATALOG_OWNER_ID_BYTES + 1];
     bool cluster;
     const char *group_id; /* NULL: it is not a replica group, or no longer */
-    bool wrote; /* false: it has only data that it took over from another owner */
+    bool wrote;           /* false: it has only data that it took over from another owner */
     enum catalog_origin origin;
     size_t from;                         /* the owner that it was restored or split from; CATALOG_NONE: not known */
     const struct catalog_backup *newest; /* NULL: it only archives */
@@ -119,6 +120,9 @@ void catalog_free(struct catalog *c); /* accepts NULL */
 
 /* Whether the master of a run had its first slots from the start, as after a promotion. */
 bool catalog_began_with_slots(const struct catalog_run *r);
+
+/* Whether a history has an archive and no known successor. */
+bool catalog_is_end(const struct catalog *c, size_t history);
 
 /* The position after which the log of a backup's node has no change of data. */
 lsn_t catalog_changed_until(const struct catalog_backup *b, size_t node);

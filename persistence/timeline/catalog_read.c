@@ -197,6 +197,17 @@ static void runs_read(struct catalog *c)
     free(runs);
 }
 
+static enum err replacements_read(struct catalog *c)
+{
+    for (size_t i = 0; i < c->run_count; i++) {
+        struct catalog_run *r = &c->runs[i];
+
+        if (c->histories[r->history].last_run == r && catalog_is_end(c, r->history))
+            TRY(archive_is_replaced(c->vfs, c->log_dir, &r->run, &r->replaced));
+    }
+    return OK;
+}
+
 static bool has_archived_successor(const struct catalog *c, size_t history)
 {
     for (size_t i = 0; i < c->run_count; i++)
@@ -376,6 +387,8 @@ enum err catalog_read_with(struct stored r, struct catalog_options o, struct cat
         return e;
     }
     runs_read(c);
+    if (replacements_read(c) != OK && c->log_damage == NULL)
+        c->log_damage = error_copy();
     if (inherited_read(c) != OK && c->log_damage == NULL)
         c->log_damage = error_copy();
     if (owners_assign(c) != OK && c->log_damage == NULL)

@@ -323,10 +323,9 @@ static void find_changes(struct judge *j, const struct question *q, struct sourc
 
 static bool ends_with_handover(const struct catalog *c, size_t history)
 {
-    for (size_t i = 0; i < c->history_count; i++)
-        if (c->histories[i].parent == history)
-            return false;
-    return c->histories[history].last_run != NULL && c->histories[history].last_run->notes.stepped_down;
+    const struct catalog_run *last = c->histories[history].last_run;
+
+    return catalog_is_end(c, history) && (last->notes.stepped_down || last->replaced);
 }
 
 static void handovers_check(struct judge *j, const struct sources *sources)

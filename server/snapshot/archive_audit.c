@@ -1,8 +1,8 @@
 /*
  * archive_audit.c - an audit reads the metadata of all shards, so a master runs one only when it has a reason.
  *
- * The reasons are news in its own run, and a bad result, which is checked again at growing intervals and after each backup. One master of
- * a cluster also audits periodically, for the sake of what happens to the repository and to the other masters.
+ * The reasons are news in its own run, a failover, and a bad result, which is checked again at growing intervals and after each backup. One
+ * master of a cluster also audits periodically, for the sake of what happens to the repository and to the other masters.
  */
 #include "server/snapshot/archive_audit.h"
 
@@ -16,6 +16,7 @@
 #include "server/node/node.h"
 #include "server/replication/state/repl_backup_times.h"
 #include "server/snapshot/archive_place.h"
+#include "server/snapshot/replacement.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshots.h"
 
@@ -23,8 +24,7 @@
 #include <stdlib.h>
 
 enum { LOOK_MS = 1000, RETRY_FIRST_MS = 2000, PERIOD_MS = 15 * 60 * 1000, RECENT_BACKUPS = 4 };
-enum { TAKEOVER_MS = 15000 }; /* by then a new master has archived, or a replica has noted that it has not */
-enum { PAUSE_FACTOR = 20 };   /* the thread works for at most this fraction of the time */
+enum { PAUSE_FACTOR = 20 }; /* the thread works for at most this fraction of the time */
 
 enum restorable { RESTORABLE_UNKNOWN = -1, RESTORABLE_NO, RESTORABLE_YES }; /* as INFO shows it */
 
@@ -92,12 +92,13 @@ static enum err read_and_judge(struct archive_audit *a, struct stored stored, st
     wal_history(node_wal(a->node), &h);
     for (bool again = true; again; options.backups_max = 0) {
         struct catalog *c;
-        enum err e = OK;
+        enum err e;
 
         TRY(catalog_read_with(stored, options, &c));
+        e = replacement_record_others(snapshots_slot_record(node_snapshots(a->node)), c, h.replid);
         judge_own(c, h.replid, r);
         again = r->restorable == RESTORABLE_NO && options.backups_max != 0 && c->backup_count == options.backups_max;
-        if (r->restorable == RESTORABLE_NO && !again) /* the backup that is missing may only be unreadable for now */
+        if (e == OK && r->restorable == RESTORABLE_NO && !again) /* the backup that is missing may only be unreadable for now */
             e = catalog_check_whole(c);
         catalog_free(c);
         TRY(e);
@@ -173,8 +174,8 @@ static msec_t look(struct archive_audit *a)
     pthread_mutex_lock(&a->lock);
     a->has_news |= is_first_master && standby_returns != a->standby_returns;
     a->standby_returns = standby_returns;
-    if (masters_changed_ms != a->masters_changed_ms && began_ms - masters_changed_ms >= TAKEOVER_MS) {
-        a->has_news |= is_first_master;
+    if (masters_changed_ms != a->masters_changed_ms && began_ms - masters_changed_ms >= REPLACEMENT_WAIT_MS) {
+        a->has_news = true;
         a->masters_changed_ms = masters_changed_ms;
     }
     if (!is_due(a, r.backup_ms, is_first_master)) {

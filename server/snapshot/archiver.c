@@ -343,6 +343,8 @@ static void look(struct archiver *a, bool at_once)
             step_down(a, repository);
         rest(a);
         slot_record_forget(record_of(a));
+        if (settings != atomic_load(&a->settings_tried))
+            a->followed_replid[0] = '\0';
         if (repository[0] != '\0' && !node_loading(a->node, NULL) && !at_once)
             archiver_watch_master(a, repository);
     } else if (at_once || settings != atomic_load(&a->settings_tried) || is_due(a)) {

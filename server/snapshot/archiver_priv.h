@@ -38,7 +38,8 @@ struct archiver {
     msec_t start_tail_ms;                       /* the time of the frame that ends at start_tail, once this process has read it */
     char foreign[HISTORY_ID_BYTES + 1];         /* a history whose archive is not this log's; "": none */
     char followed_replid[HISTORY_ID_BYTES + 1]; /* on a replica: the history of its master */
-    msec_t watch_ms;                            /* when it looks for that history in the repository; 0: it has done so */
+    msec_t watch_ms;                            /* when it next looks for that history in the repository; 0: that is settled */
+    msec_t watch_pause_ms;
     msec_t tried_ms;
     uint64_t members; /* of its group, at that time: a digest of their ids */
     uint64_t resyncs; /* of its replicas, by that time */

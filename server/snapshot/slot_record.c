@@ -22,6 +22,11 @@ enum { PENDING_MAX = ARCHIVE_CHANGES_MAX / 4 };
 enum { CATCH_UP_MS = 2000 }; /* the time that a process needs after a stall to hear of a failover */
 enum { CLOCKS_APART_MS_MAX = 60000, IN_FLIGHT_MS_MAX = 1000 };
 
+struct owned_range {
+    unsigned first;
+    char master[ARCHIVE_NODE_ID_BYTES + 1]; /* "": it has none, or that one has failed */
+};
+
 struct slot_record {
     void (*wake)(void *context); /* set once; NULL: there is no archiver */
     void *wake_context;
@@ -33,15 +38,16 @@ struct slot_record {
     msec_t confirmed_ms;
     msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
     uint64_t standby_returns;
-    uint64_t masters;  /* a digest of who owns which slots */
+    struct buf ranges; /* struct owned_range, ascending */
+    uint64_t masters;  /* a digest of the set of nodes that have slots */
     msec_t masters_ms; /* when that last changed, by the steady clock */
     uint8_t base[SLOTS], now[SLOTS];
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
-    size_t added; /* so many of them are in notes that are being saved */
-    bool unnoted[SLOTS]; /* a change of the slot has gone into the base without being saved */
-    bool unnoted_added;  /* all of those are in notes that are being saved */
-    bool has_open; /* keys may be moving one by one, and a restore needs the logs of both nodes */
+    size_t added;                    /* so many of them are in notes that are being saved */
+    bool unnoted[SLOTS];             /* a change of the slot has gone into the base without being saved */
+    bool unnoted_added;              /* all of those are in notes that are being saved */
+    bool has_open;                   /* keys may be moving one by one, and a restore needs the logs of both nodes */
     bool news, has_slots, has_peers; /* has_peers: `peers` has been filled in, if only with nobody */
     bool has_lost_data;
     bool replaceable; /* it has slots, and the cluster has replicas */
@@ -68,6 +74,7 @@ void slot_record_free(struct slot_record *r)
         return;
     pthread_mutex_destroy(&r->lock);
     buf_free(&r->peers);
+    buf_free(&r->ranges);
     free(r->pending.all);
     free(r);
 }
@@ -197,19 +204,33 @@ static void peers_take(struct slot_record *r, const struct cluster_map *map)
             buf_append(&r->peers, map->nodes[i].id, ARCHIVE_NODE_ID_BYTES);
 }
 
-static uint64_t masters_of(const struct cluster_map *map)
+static void masters_take(struct slot_record *r, const struct cluster_map *map)
 {
+    bool *counted = xcalloc(map->node_count, sizeof *counted);
     uint64_t digest = 0;
 
-    for (unsigned slot = 0; slot < SLOTS; slot++)
-        if (map->owner[slot] != ROUTING_NOBODY && (slot == 0 || map->owner[slot] != map->owner[slot - 1]))
-            digest += hash_sum(slice_str(map->nodes[map->owner[slot]].id)) * (2 * slot + 1);
-    return digest;
+    buf_clear(&r->ranges);
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        const uint16_t owner = map->owner[slot];
+        struct owned_range range = {.first = slot};
+
+        if (slot > 0 && owner == map->owner[slot - 1])
+            continue;
+        if (owner != ROUTING_NOBODY && !map->nodes[owner].failed) {
+            memcpy(range.master, map->nodes[owner].id, sizeof range.master);
+            digest += counted[owner] ? 0 : hash_sum(slice_str(range.master));
+            counted[owner] = true;
+        }
+        buf_append(&r->ranges, &range, sizeof range);
+    }
+    free(counted);
+    if (digest != r->masters)
+        r->masters_ms = clock_steady_ms();
+    r->masters = digest;
 }
 
 void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint64_t epoch)
 {
-    const uint64_t masters = masters_of(map);
     struct archive_change when = {.epoch = epoch};
     uint8_t states[SLOTS], any = 0;
     unsigned lowest = 0;
@@ -245,9 +266,7 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     emptied = r->has_slots && any == 0;
     r->has_slots = any != 0;
     r->is_first_master = map->owner[lowest] == map->myself;
-    if (masters != r->masters)
-        r->masters_ms = clock_steady_ms();
-    r->masters = masters;
+    masters_take(r, map);
     r->has_open = memchr(states, ARCHIVE_SLOT_MIGRATING, SLOTS) != NULL || memchr(states, ARCHIVE_SLOT_IMPORTING, SLOTS) != NULL;
     pthread_mutex_unlock(&r->lock);
     if (emptied)
@@ -356,6 +375,24 @@ msec_t slot_record_masters_changed_ms(struct slot_record *r)
     changed_ms = r->masters_ms;
     pthread_mutex_unlock(&r->lock);
     return changed_ms;
+}
+
+bool slot_record_successor(struct slot_record *r, const char *former, slot_t slot, char out[ARCHIVE_NODE_ID_BYTES + 1])
+{
+    bool has_slots = false;
+
+    out[0] = '\0';
+    pthread_mutex_lock(&r->lock);
+    for (size_t at = 0; at < r->ranges.size; at += sizeof(struct owned_range)) {
+        struct owned_range range;
+
+        memcpy(&range, r->ranges.data + at, sizeof range);
+        has_slots |= strcmp(range.master, former) == 0;
+        if (range.first <= slot)
+            memcpy(out, range.master, sizeof range.master);
+    }
+    pthread_mutex_unlock(&r->lock);
+    return !has_slots && out[0] != '\0';
 }
 
 bool slot_record_is_first_master(struct slot_record *r)

@@ -39,8 +39,11 @@ void slot_record_dispute(struct slot_record *r);
 /* When the last standby node was removed, or a dispute was settled, in this generation; 0: this process has seen neither. */
 msec_t slot_record_confirmed_ms(struct slot_record *r);
 
-/* When a slot of the cluster last got another master, by the steady clock; 0 outside a cluster. */
+/* When the set of working masters with slots last changed, by the steady clock; 0 outside a cluster. */
 msec_t slot_record_masters_changed_ms(struct slot_record *r);
+
+/* Finds the working master that has a slot now. False: there is none, or the former one still serves some slots. */
+bool slot_record_successor(struct slot_record *r, const char *former, slot_t slot, char out[ARCHIVE_NODE_ID_BYTES + 1]);
 
 /* Whether this node is the master of the lowest assigned slot, or is not in a cluster. */
 bool slot_record_is_first_master(struct slot_record *r);

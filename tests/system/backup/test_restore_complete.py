@@ -11,11 +11,13 @@ from harness.cluster import Cluster
 from harness.cluster_tool import tool
 from harness.group import Group, GroupNode
 from harness.in_sync import ask, field, wait_field
+from harness.pushing import folder_and_bucket
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
 from harness.replicas import wait_caught_up
 from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, wait_restorable, write
 from harness.restoring import now
 from harness.runner import equal, test, true
+from harness.s3_mock import Mock
 from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Encrypted, Repository, archived, archiving
 
@@ -238,29 +240,56 @@ def _() -> None:
         repository.run("verify")
 
 
-@test("a crashed master that returns as a replica tells the repository that its successor does not archive there", seconds=240)
+def archive_on(repository: Repository, *nodes: Server) -> None:
+    for node in nodes:
+        must(node, "CONFIG", "SET", "archive-repository", repository.path, "archive-interval", 1)
+
+
+def crash_of_only_archiver(r: Regions, repository: Repository, master: RegionNode) -> None:
+    archive_on(repository, *r.masters())
+    repository.backup(master)
+    write(r, "b")
+    wait_archived(r)
+    r.kill([master])
+    write(r, "b")
+
+
+def wait_known_as_replaced(repository: Repository) -> None:
+    wait_until(lambda: any(Path(repository.path).glob("log/*/replaced")), 60, "a node records the takeover")
+    true("status:gap" in (text := repository.run("verify", status=1)), text)
+    refused(repository, "has not archived here", "--until=latest")
+
+
+@test("a replica records that its masters have left the archive, after two takeovers and an outage of the repository", seconds=240)
 def _() -> None:
-    for r in RegionGroup(), RegionCluster(shards=3, replicas=1):
-        with r:
-            repository, masters = Repository(), r.masters()
-            old = r.owner_of("a") if isinstance(r, RegionCluster) else masters[0]  # not the master of the lowest slot
-            archive = "CONFIG", "SET", "archive-repository", repository.path, "archive-interval", 1
-            for node in masters:
-                must(node, *archive)
-            repository.backup(old)
-            write(r, "a")
-            wait_archived(r)
-            r.kill([old])
-            write(r, "a")
-            r.start([old])
-            wait_field(old, "master_link_status", "up")
-            must(old, *archive)
-            wait_until(lambda: any("stepped-down yes" in notes.read_text() for notes in Path(repository.path).glob("log/*/notes")), 60,
-                       "the old master notes that it has been replaced")
-            true("status:gap" in (text := repository.run("verify", status=1)), text)
-            refused(repository, "has not archived here", "--until=latest")
-            wait_until(lambda: len(masters) == 1 or any(node.info("archive")["archive_restorable"] == "0" for node in masters), 60,
-                       "another master reports it")
+    with RegionGroup() as r:
+        crash_of_only_archiver(r, repository := Repository(), old := r.masters()[0])
+        r.start([old])
+        r.settle()
+        second, = r.masters()
+        third, = (node for node in r.east if node not in (old, second))
+        must(second, "FAILOVER", "TO", third.host, third.port)
+        wait_field(old, "master_port", str(third.port))
+        os.rename(repository.path, away := temporary_folder() + "/away")
+        archive_on(repository, old)
+        wait_until(lambda: "archive_unchecked" in old.log_tail(100), 60, "the replica reports the outage")
+        os.rename(away, repository.path)
+        wait_known_as_replaced(repository)
+
+
+@test("the other masters record that a shard has left the archive with its crashed master, until its successor archives", seconds=240)
+def _() -> None:
+    with Mock() as mock, RegionCluster(shards=3, replicas=1) as r:
+        repository, bucket = folder_and_bucket(mock)
+        crash_of_only_archiver(r, repository, r.owner_of("b"))  # it has the lowest slot, and so the periodic audits
+        wait_known_as_replaced(repository)
+        wait_restorable(r.owner_of("a"), "0")
+        repository.run("push", bucket.path)
+        refused(bucket, "has not archived here", "--until=latest")
+        archive_on(repository, r.owner_of("b"))
+        wait_archived(r)
+        repository.run("verify")
+        equal(keys(repository, "--until=latest"), "b")
 
 
 def move_slot(r: RegionCluster, key: str, target: RegionNode) -> None:

@@ -127,7 +127,7 @@ static enum err parse_part_of_run(const struct object *o, struct slice content)
 
     if (o->kind == KIND_RUN)
         return archive_parse(content, listing_base_name(o), &run);
-    if (listing_is_stop(o)) {
+    if (listing_is_end_record(o)) {
         char name[OBJECT_NAME_BYTES];
 
         snprintf(name, sizeof name, "%.*s.run", ARCHIVE_NAME_BYTES, o->name + sizeof ARCHIVE_FOLDER);
@@ -220,7 +220,7 @@ static bool is_lost_part_of_run(const struct copy_sides *sides, const struct obj
 
     if (o->kind == KIND_RUN)
         return listing_of_run(sides->from, o, "/" ARCHIVE_NOTES_FILE) != NULL; /* prune removes them directly after the text */
-    return text != NULL && (o->kind == KIND_HISTORY ? !listing_is_stop(o) : is_lost_segment(sides, text, o));
+    return text != NULL && (o->kind == KIND_HISTORY ? !listing_is_end_record(o) : is_lost_segment(sides, text, o));
 }
 
 static enum err check_files_of(const struct copy_sides *sides, const struct object *manifest)

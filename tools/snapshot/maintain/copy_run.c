@@ -9,7 +9,7 @@
 /* Whether the file may change while the run's segments do not. */
 static bool follows_time(const struct object *o)
 {
-    return o->kind == KIND_RUN || listing_is_notes(o) || listing_is_stop(o);
+    return o->kind == KIND_RUN || listing_is_notes(o) || listing_is_end_record(o);
 }
 
 /* False: the side has no text of that run, or it cannot be read. */

@@ -13,6 +13,11 @@
 
 enum { RUN_PREFIX_BYTES = sizeof ARCHIVE_FOLDER + ARCHIVE_NAME_BYTES }; /* "log/<run>" */
 
+static bool is_end_record(const char *file)
+{
+    return strcmp(file, ARCHIVE_STOPPED_FILE) == 0 || strcmp(file, ARCHIVE_REPLACED_FILE) == 0;
+}
+
 static enum kind kind_of_log(const char *name)
 {
     const char *inside = strchr(name, '/');
@@ -26,8 +31,7 @@ static enum kind kind_of_log(const char *name)
         return strcmp(name + ARCHIVE_NAME_BYTES, ".run") == 0 ? KIND_RUN : KIND_NONE;
     if (run != ARCHIVE_NAME_BYTES)
         return KIND_NONE;
-    if (strcmp(inside + 1, HISTORY_FILE) == 0 || strcmp(inside + 1, ARCHIVE_NOTES_FILE) == 0 ||
-        strcmp(inside + 1, ARCHIVE_STOPPED_FILE) == 0)
+    if (strcmp(inside + 1, HISTORY_FILE) == 0 || strcmp(inside + 1, ARCHIVE_NOTES_FILE) == 0 || is_end_record(inside + 1))
         return KIND_HISTORY;
     return segment_name_parse(inside + 1, &generation, &first) ? KIND_SEGMENT : KIND_NONE;
 }
@@ -139,9 +143,9 @@ bool listing_is_notes(const struct object *o)
     return strcmp(listing_base_name(o), ARCHIVE_NOTES_FILE) == 0;
 }
 
-bool listing_is_stop(const struct object *o)
+bool listing_is_end_record(const struct object *o)
 {
-    return strcmp(listing_base_name(o), ARCHIVE_STOPPED_FILE) == 0;
+    return is_end_record(listing_base_name(o));
 }
 
 lsn_t listing_position(const struct object *segment)

@@ -59,8 +59,8 @@ const char *listing_base_name(const struct object *o);
 
 bool listing_is_notes(const struct object *o);
 
-/* Only some runs have the record of a clean stop, and an earlier version does not copy it. */
-bool listing_is_stop(const struct object *o);
+/* Only some runs have the record of a clean stop or of a replacement, and an earlier version does not copy it. */
+bool listing_is_end_record(const struct object *o);
 
 /* The position at which a segment begins. */
 lsn_t listing_position(const struct object *segment);

@@ -28,6 +28,7 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
     if (run->first == run->run.reached && run->run.begun < run->run.reached) /* prune leaves the last one */
         return err_set(ERR_CORRUPT, "%s: the segments of the archived log are missing", path);
     TRY(catalog_frames(c, run, run->first, frame_count, progress));
+    TRY(archive_is_replaced(c->vfs, c->log_dir, &run->run, &(bool){false}));
     return archive_has_stopped(c->vfs, c->log_dir, &run->run, &(bool){false});
 }
 
@@ -123,6 +124,7 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
         return OK;
     }
     TRY(part_remove(c, path, "/" ARCHIVE_STOPPED_FILE));
+    TRY(part_remove(c, path, "/" ARCHIVE_REPLACED_FILE));
     return part_remove(c, path, "/" HISTORY_FILE);
 }
 

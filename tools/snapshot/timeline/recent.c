@@ -126,7 +126,7 @@ msec_t recent_round_of(const struct catalog_history *h)
     const struct catalog_run *r = h->last_run;
     msec_t due_ms;
 
-    if (r == NULL || r->notes.stepped_down)
+    if (r == NULL || r->notes.stepped_down || r->replaced)
         return 0;
     due_ms = r->run.reached_ms + 1000 * (msec_t)(r->notes.interval_s > 0 ? r->notes.interval_s : INTERVAL_S_OF_OLDER_VERSIONS);
     return clock_ms(CLOCK_REALTIME) < due_ms + RECENT_OVERDUE_MS ? due_ms : 0;
