@@ -44,7 +44,9 @@ room(cluster
         group/waiting.c
         identity/admission.c
         identity/identity_conf.c
+        identity/address_probe.c
         identity/self_check.c
+        identity/version_leaps.c
         identity/successor.c
         identity/witness_recovery.c
         ownership/arrival.c

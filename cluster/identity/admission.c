@@ -13,6 +13,7 @@
 #include "cluster/failover/election.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/identity/self_check.h"
+#include "cluster/identity/version_leaps.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/ownership/logged_claim.h"
@@ -108,12 +109,23 @@ static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n
            note->addressee == identity_note_addressee(c->myself->id) && self_check_is_contradicted(c, note);
 }
 
+/* Rule 12. A process without a note might hide the evidence, and the refusal makes it send one. */
+static bool may_be_of_cloned_cluster(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
+                                     const struct identity_note *note)
+{
+    if (cluster_is_group(c) || has_same_address(c, n, l, h) || (l->identity.run != 0 && l->identity.run == n->identity.note.run))
+        return false;
+    if (note->run == 0)
+        return l->identity.is_capable && n->identity.highest.version != 0;
+    return note->addressee == identity_note_addressee(c->myself->id) && version_leaps_is_foreign(c, note->remembered.version);
+}
+
 static enum identity_verdict judge(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
                                    const struct identity_note *note)
 {
     const struct identity_note *admitted = &n->identity.note;
 
-    if (may_be_of_cloned_group(c, n, l, note))
+    if (may_be_of_cloned_group(c, n, l, note) || may_be_of_cloned_cluster(c, n, l, h, note))
         return IDENTITY_UNDECIDED;
     /* This node's own map may have been too old to show the contradiction when it admitted the process. */
     if (l->identity.run != 0 && l->identity.run == admitted->run)
@@ -142,7 +154,7 @@ static void refuse(struct cluster *c, struct link *l, struct node *n, const stru
                    link_is_inbound(l) ? l->peer_ip : node_host(c, l->node), h->port,
                    l->identity.verdict == IDENTITY_OUTDATED ? "its directory is an old copy"
                    : may_be_running(c, n)                   ? "that node is still connected"
-                                                            : "its state does not fit that of the other nodes");
+                                                            : "its state does not fit that of the other nodes, as if it came from a clone");
     if (run != 0)
         n->identity.rival = run;
     if (!link_is_inbound(l) || !l->identity.is_capable) { /* an older release would take any PONG for a lease */
@@ -154,6 +166,7 @@ static void refuse(struct cluster *c, struct link *l, struct node *n, const stru
     }
 }
 
+/* A peer that has not made up its mind about this process may be of another cluster, and must not erase the evidence (rule 12). */
 static void admit(struct cluster *c, struct node *n, const struct identity_note *note)
 {
     struct identity_contact *k = &n->identity;
@@ -165,7 +178,7 @@ static void admit(struct cluster *c, struct node *n, const struct identity_note 
         action_add(c, CLUSTER_MASTER_BACK);
         logged_claim_forget(c);
     }
-    if (has_flag(note, IDENTITY_CONFIRMED) && watermark_compare(&note->own, &k->highest) > 0) {
+    if (has_flag(note, IDENTITY_CONFIRMED) && note->verdict != IDENTITY_UNDECIDED && watermark_compare(&note->own, &k->highest) > 0) {
         k->highest = note->own;
         if (is_new || !has_flag(&k->note, IDENTITY_CONFIRMED))
             cluster_changed(c);

@@ -2,11 +2,12 @@
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
  *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [unseenAddress 1] [gapHistory N gapStart N] [foundEnd N]
- *     [seen-ID-GENERATION-POSITION VERSION]...
+ *     [leap-FROM TO]... [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 
 #include "base/num.h"
+#include "cluster/identity/version_leaps.h"
 #include "cluster/model/variables.h"
 
 #define SEEN "seen-"
@@ -37,6 +38,7 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
                           (unsigned long long)c->identity->gap.start);
     if (c->identity->keeps_found)
         buf_append_format(out, " foundEnd %llu", (unsigned long long)c->identity->found.log_position);
+    version_leaps_print(c, out);
     identity_print_watermarks(c, out);
 }
 
@@ -116,6 +118,6 @@ bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
     else if (slice_equal(name, SLICE_LITERAL("foundEnd")))
         load_found_end(c->identity, value);
     else
-        return load_watermark(c, name, value);
+        return version_leaps_load(c, name, value) || load_watermark(c, name, value);
     return true;
 }

@@ -22,6 +22,12 @@ struct log_gap {
     uint64_t start;
 };
 
+enum { VERSION_LEAPS_MAX = 16 };
+
+struct version_leap {
+    uint64_t from, to;
+};
+
 struct identity_state {
     unsigned bugs;
     struct rng rng;
@@ -35,6 +41,8 @@ struct identity_state {
     bool has_unseen_address; /* a standby node has started at another address, where no active node has admitted it since */
     struct log_gap gap;
     bool keeps_found; /* found.log_position is saved too, because this master may log expiries and marks before it serves */
+    struct version_leap leaps[VERSION_LEAPS_MAX]; /* the oldest first */
+    unsigned leap_count;
 
     uint64_t recovery_run; /* the run in which the last recovery began */
 

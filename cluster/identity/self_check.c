@@ -23,7 +23,9 @@
 #include "cluster/failover/failover_state.h"
 #include "cluster/failover/stepdown.h"
 #include "cluster/group/group_step.h"
+#include "cluster/identity/address_probe.h"
 #include "cluster/identity/successor.h"
+#include "cluster/identity/version_leaps.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/region/region.h"
@@ -34,7 +36,6 @@ enum {
     SILENCE_MS = 2000,        /* how long the check waits for a silent address or node */
     STRANGERS_MS = 300,       /* a running node dials a peer whose link has closed at every tick */
     ALONE_MS = 5 * 60 * 1000, /* machines that start together are up within this time */
-    VERSIONS_PER_MS = 1 << 10,
 };
 
 /* ---- The state ---- */
@@ -159,25 +160,12 @@ void self_check_open(struct cluster *c, const struct cluster_options *options)
     s->began_alone = c->conf_version != 0 && c->node_count == 1;
 }
 
-static void end_probe(struct cluster *c)
-{
-    struct address_probe *p = &c->identity->probe;
-
-    if (p->link != CLUSTER_LINK_NONE)
-        action_add(c, CLUSTER_CLOSE)->link = p->link;
-    p->link = CLUSTER_LINK_NONE;
-}
-
 /* The version leaps to the present time, so that it also passes what silent peers remember of a life that was rolled back. */
 static void confirm(struct cluster *c)
 {
     struct identity_state *s = c->identity;
-    const uint64_t by_clock = (uint64_t)c->now * VERSIONS_PER_MS;
 
-    if (c->conf_version < s->version_heard)
-        c->conf_version = s->version_heard;
-    if (c->conf_version < by_clock)
-        c->conf_version = by_clock;
+    version_leaps_make(c);
     c->is_confirmed = true;
     s->is_rolled_back = s->may_have_rival = false;
     cluster_changed_durable(c);
@@ -192,7 +180,7 @@ void self_check_overrule(struct cluster *c)
 
     if (c->is_confirmed || cluster_features(c) == 0)
         return;
-    end_probe(c);
+    address_probe_end(c);
     s->is_copy = s->is_checking = s->has_successor = false;
     s->gap = (struct log_gap){0};
     confirm(c);
@@ -215,7 +203,7 @@ static void take_new_id(struct cluster *c)
 static void give_up_id(struct cluster *c, const char *evidence)
 {
     term_end(c, "this node is a copy");
-    end_probe(c);
+    address_probe_end(c);
     link_close_all(c);
     begin_check(c);
     c->replicate_due = true;
@@ -456,52 +444,6 @@ static void review(struct cluster *c)
         confirm(c);
 }
 
-/* ---- The probe (rule 4) ---- */
-
-static void begin_probe(struct cluster *c)
-{
-    struct address_probe *p = &c->identity->probe;
-
-    if (p->host[0] == '\0' || p->bus_port == 0)
-        return;
-    p->link = ++c->bus->next_link;
-    p->began = c->now;
-    action_connect(c, p->link, p->host, p->bus_port);
-}
-
-static void on_probe_answer(struct cluster *c, struct slice bytes)
-{
-    struct identity_state *s = c->identity;
-    struct codec_extensions extensions;
-    struct codec_header h;
-    struct identity_note note;
-
-    end_probe(c);
-    if (codec_check(bytes) != OK)
-        return;
-    codec_read_header(bytes, &h);
-    if (h.type != CODEC_PONG || strcmp(h.sender, c->myself->id) != 0)
-        return;
-    codec_read_extensions(bytes, &extensions);
-    note = identity_note_read(extensions.identity);
-    s->probe.found_myself = note.run == s->run;
-    if (!s->probe.found_myself && (note.run == 0 || (note.flags & IDENTITY_CONFIRMED) != 0 || watermark_compare(&note.own, &s->found) >= 0))
-        give_up_id(c, action_text(c, "%s:%u, which is running", s->probe.host, h.port));
-}
-
-static void on_probe_event(struct cluster *c, const struct cluster_event *event)
-{
-    struct identity_note note = self_check_note(c);
-
-    note.flags |= IDENTITY_PROBE;
-    if (event->type == CLUSTER_EVENT_LINK_UP)
-        message_send_identity(c, event->link, CODEC_PING, &note);
-    else if (event->type == CLUSTER_EVENT_MESSAGE)
-        on_probe_answer(c, event->bytes);
-    else
-        c->identity->probe.link = CLUSTER_LINK_NONE;
-}
-
 bool self_check_may_dial(const struct cluster *c, const struct node *n)
 {
     return !identity_is_copy(c) && !self_check_is_misplaced(c) && (c->identity->probe.link == CLUSTER_LINK_NONE || identity_is_tracked(n));
@@ -532,6 +474,7 @@ static bool copy_takes_event(struct cluster *c, const struct cluster_event *even
 bool self_check_takes_event(struct cluster *c, const struct cluster_event *event)
 {
     struct identity_state *s = c->identity;
+    const char *original;
 
     if (event->type == CLUSTER_EVENT_REPLICATION) {
         s->log = event->replication->log;
@@ -541,7 +484,9 @@ bool self_check_takes_event(struct cluster *c, const struct cluster_event *event
     }
     if (event->link == CLUSTER_LINK_NONE || event->link != s->probe.link)
         return s->is_copy && copy_takes_event(c, event);
-    on_probe_event(c, event);
+    original = address_probe_on_event(c, event);
+    if (original != NULL)
+        give_up_id(c, original);
     return true;
 }
 
@@ -590,14 +535,14 @@ void self_check_run(struct cluster *c, enum cluster_event_type type)
         if (s->is_copy)
             action_log(c, LOG_WARNING, "node_is_copy: " IDENTITY_COPY_ADVICE);
         else if (s->is_checking && (cluster_is_group(c) || !s->began_alone))
-            begin_probe(c);
+            address_probe_begin(c);
     }
     if (!node_is_master(c->myself)) /* if it is promoted later, the longer log of its former master has been given up on purpose */
         memset(s->histories, 0, sizeof s->histories);
     if (type == CLUSTER_EVENT_TICK && c->now - s->probe.began >= SILENCE_MS && !c->stood_still) {
-        end_probe(c);
+        address_probe_end(c);
         if (self_check_is_misplaced(c))
-            begin_probe(c);
+            address_probe_begin(c);
     }
     note_other_address(c);
     note_unseen_address(c);

@@ -1,9 +1,10 @@
 """Machines that are cloned from a node, in clusters and in replica groups."""
+import contextlib
 import re
 import shutil
 from pathlib import Path
 
-from harness.clones import serving_master, shard, snapshot_of
+from harness.clones import saved_version, serving_master, shard, snapshot_of, version_in
 from harness.cluster_tool import tool
 from harness.group import Group
 from harness.in_sync import Appender, ask, field, wait_field, wait_in_sync
@@ -133,6 +134,50 @@ def node_of_cloned_group() -> None:
             master = serving_master([node.start() for node in others])
             wait_in_sync(master, *[node for node in (*others, original.start()) if node is not master])
             equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
+
+
+def master_of_cloned_cluster(nodes: list[Server]) -> tuple[Server, Server]:
+    """Runs clones of all nodes as a cluster of their own, through a failover. Returns their stopped master, and its original."""
+    options = {"sync_replication": nodes[0].options["sync_replication"], "cluster_secret": "the-secret-of-the-clones"}
+    clones = [Server(cluster=True, folder=snapshot_of(node), **options) for node in nodes]
+    with contextlib.ExitStack() as stack:
+        for clone in clones:
+            text = (saved := Path(clone.folder, "nodes.conf")).read_text()
+            for node, its_clone in zip(nodes, clones):
+                text = text.replace(f":{node.port}@{node.port + 10000}", f":{its_clone.port}@{its_clone.port + 10000}")
+            saved.write_text(text)
+            stack.callback(clone.start().kill)
+        replica = next(clone for clone in clones[1:] if clone is not serving_master(clones))
+        wait_until(lambda: ask(replica, "CLUSTER", "FAILOVER") and field(replica, "role") == "master", 60, "a clone takes over", 1)
+        must(serving_master([replica]), "SET", "key", "staging")
+        for node, clone in zip(nodes, clones):
+            wait_until(lambda: clone is replica or saved_version(replica, clone) > version_in(node.folder) + 2 ** 16, 60,
+                       "it knows the other clones")
+    return replica, nodes[clones.index(replica)]
+
+
+@test("CLUSTER MEET with the master of a cloned cluster changes nothing in a cluster whose own node is down", seconds=400)
+def node_of_cloned_cluster() -> None:
+    for synchronous, production_restarts in (False, False), (True, True):
+        with shard(3, synchronous, cluster_secret="the-secret-of-production") as nodes:
+            clone, original = master_of_cloned_cluster(nodes)
+            for node in nodes if production_restarts else []:
+                wait_field(node.restart(), "node_identity", "ok")
+            original.kill()
+            others = [node for node in nodes if node is not original]
+            for node in others:
+                must(node, "CONFIG", "SET", "cluster-node-timeout", 1000, "sync-replica-timeout", 200)
+            must(master := serving_master(others), "SET", "key", "production")
+            with clone.start():
+                must(clone, "CONFIG", "SET", "cluster-secret", "the-secret-of-production")
+                for node in others:
+                    must(node, "CLUSTER", "MEET", "127.0.0.1", clone.port)
+                    must(clone, "CLUSTER", "MEET", "127.0.0.1", node.port)
+                    wait_until(lambda: "as if it came from a clone" in node.log_tail(100), 60, "the clone is refused")
+                wait_until(lambda: all("handshake" not in ask(node, "CLUSTER", "NODES") for node in (clone, *others)), 60, "all give up")
+                equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
+                true(clone.address not in ask(master, "CLUSTER", "NODES"), "no client is sent to the clone")
+            wait_field(original.start(), "master_link_status", "up")
 
 
 @test("add does not take an image of a stopped node for that node if its list has both")
