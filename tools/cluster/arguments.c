@@ -32,7 +32,7 @@ static const struct option_row further_rows[] = {
     {"--shards", NULL, OPTION_TEXT, &given.shards, "N", "the number of shards afterwards (default: as many as the nodes make)"},
     {"--replica-of", NULL, OPTION_TEXT, &given.replica_of, "ID", "add: make the new nodes replicas in this node's shard"},
     {"--force", NULL, OPTION_FLAG, &given.force, NULL,
-     "accept an outage, or fewer copies or zones, but never the loss of data; promote: all other standby nodes are down"},
+     "accept an outage, fewer copies or zones, or that nodes which are down miss a removal; promote: all other standby nodes are down"},
     {"--region", NULL, OPTION_TEXT, &given.region, "NAME",
      "remove: all nodes of this standby region; restart, config, acl: only this region"},
     {"--yes", NULL, OPTION_FLAG, &given.yes, NULL, "switchover, promote: do not ask for confirmation on a terminal"},
