@@ -355,6 +355,15 @@ static enum err require_safe(const struct change *c)
     return OK;
 }
 
+/* A group that has never used a repository has no backups in which a promotion could be discarded. */
+static bool may_have_promotion(struct slice info)
+{
+    if (info_text_is(info, "region_rival", "1"))
+        return true;
+    return !info_text_is(info, "archive_restorable", "1") &&
+           (info_text_is(info, "archive_enabled", "1") || !info_text_is(info, "backup_saved_time", "0"));
+}
+
 /* A new list without the standby removes it and discards the backups of its promotion, even if only an old file has left it out. */
 static enum err check_dropped_standby(const struct change *c)
 {
@@ -367,7 +376,7 @@ static enum err check_dropped_standby(const struct change *c)
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++)
         if (e->node->row.is_standby && (e->leaves ? is_named_to_leave(c, e->node) : strcmp(e->node->row.region, name) == 0))
             return OK;
-    if (!info_text_is(info, "archive_restorable", "1"))
+    if (may_have_promotion(info))
         return err_set(ERR_INVALID,
                        "group-nodes lacks the standby \"%s\", and no archive rules out that it has been promoted. A new list "
                        "would discard that promotion. Put its nodes back into the files, or confirm its removal with remove --region",

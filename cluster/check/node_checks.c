@@ -38,8 +38,13 @@ void check_silent_nodes(struct inspection *in)
 static void check_group_member(struct inspection *in, const struct inspected *n)
 {
     static const char remedy[] = "Start or reconfigure the nodes that are named. See \"When a group waits\" in docs/groups.md.";
+    static const struct advice rival = {FINDING_CRITICAL,
+                                        "Stop the region that the clients do not use. Then put the standby back into "
+                                        "the files to follow it, or remove it with `cairn-cluster remove --region`."};
     const char *reason = FIELD_TEXT(n, "group_waiting_for");
 
+    if (info_text_is(n->info, "region_rival", "1"))
+        inspection_report(in, n, rival, "Both regions are active: a standby that group-nodes lacks has been promoted, and is running.");
     if (!info_text_is(n->info, "group_state", "ok"))
         inspection_report(in, n, (struct advice){FINDING_CRITICAL, remedy}, "The node sees no serving master. %s", reason);
     else if (reason[0] != '\0')

@@ -339,6 +339,7 @@ static bool has_authority(struct cluster *c, const char *sender, uint64_t genera
 {
     if (!removal_has(c, sender) && !is_of_removed_standby(c, sender, generation) && (a.members > 0 || a.removed == 0))
         return a.members > 0 || sender_vouches;
+    c->region->refused_at = c->now;
     if (c->now - c->region->warned_at >= WARN_EVERY_MS) {
         c->region->warned_at = c->now;
         action_log(c, LOG_WARNING,

@@ -62,6 +62,7 @@ struct region_status {
     bool expects_standby;               /* a group's standby has not been removed on request, even if this node knows none of its nodes */
     char expected[CLUSTER_REGION_SIZE]; /* the name of that standby, if it is known */
     bool removal_is_unconfirmed;        /* it is neither known nor listed, for example because of an outdated configuration file */
+    bool has_rival;                     /* that standby has been promoted and is running, so both regions are active */
 };
 
 /* False only if no promotion of another region can be valid. */

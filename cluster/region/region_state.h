@@ -58,7 +58,7 @@ struct region_state {
 
     struct removals removals;
     bool may_have_removed_standby; /* nodes.conf says so, or is from a version that did not note it */
-    msec_t warned_at;              /* of the last activation that was refused */
+    msec_t refused_at, warned_at;  /* when a promotion of removed nodes was last heard, and last logged */
     struct buf deferred;           /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
     enum adoption_state adoption;

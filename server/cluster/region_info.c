@@ -100,6 +100,8 @@ void region_info_write(void *node, struct buf *out)
         buf_append_format(out, "region_rehearsal:%d\r\n", rehearsal_is_on(node));
     if (status.removal_is_unconfirmed)
         buf_append_str(out, "region_removal_unconfirmed:1\r\n");
+    if (status.has_rival)
+        buf_append_str(out, "region_rival:1\r\n");
     if (status.expects_standby)
         buf_append_format(out, "region_expected_standby:%s\r\n", status.expected);
     if (s == NULL || status.name[0] == '\0')

@@ -466,6 +466,25 @@ def _() -> None:
         equal(keys(repository, "--until=latest"), "east old")
 
 
+@test("check fails while a standby that old files have dropped is promoted and runs beside the group", seconds=400)
+def _() -> None:
+    with RegionGroup() as r:
+        stop_standby(r)
+        lose_active_region(r)
+        r.kill(r.west)
+        r.exchange_roles()
+        start_with_files_from_before_standby(r, r.east)
+        wait_until(lambda: all("region_removal_unconfirmed" in node.state() for node in r.east), 60, "the east drops the standby")
+        r.start(r.west)
+        wait_until(lambda: all("region_rival" in node.state() for node in r.east), 60, "the east hears of the promotion")
+        seed = r.east[0].address
+        true("Both regions are active" in (text := tool("check", seed, status=1)), text)
+        true("would discard that promotion" in (text := tool("add", seed, r.east[1].address, status=1)), text)
+        r.kill(r.west)
+        wait_until(lambda: not any("region_rival" in node.state() for node in r.east), 60, "the promoted nodes are silent")
+        true("confirms the removal" in (text := tool("add", seed, r.east[1].address)), text)  # it has no backups
+
+
 @test("without an archive, latest is refused once a replaced group has outlived the promotion, until it has removed it", seconds=400)
 def _() -> None:
     repository = Repository()
