@@ -265,7 +265,7 @@ static void explain_group(const struct cluster *c, struct buf *out)
         return;
     }
     if (c->region->adoption != ADOPTION_FINAL) {
-        buf_append_str(out, region_is_disowned(c) ? REGION_DISOWNED_TEXT : REGION_PROVISIONAL_TEXT);
+        buf_append_str(out, region_adoption_text(c->region->adoption));
         return;
     }
     if (region_awaits_list(c)) {

@@ -198,8 +198,9 @@ static void replace_activation(struct cluster *c, struct activation *a, msec_t c
 static void enter_generation(struct cluster *c, struct activation *a, msec_t committed_at)
 {
     bool takes_roles = !cluster_is_group(c) && !is_newcomer(c) && !is_restored_shard(c, a); /* in a group, the record gives the roles */
-    const bool is_vouched = c->yielded || (cluster_is_group(c) ? c->generation == 0 && c->config.group.live_sets > 0 : is_newcomer(c));
+    const bool is_vouched = c->yielded || (!cluster_is_group(c) && is_newcomer(c));
 
+    c->region->joined_empty = cluster_is_group(c) && c->generation == 0;
     epoch_see(c, a->epoch + a->shard_count);
     place_unnamed_nodes(c, a);
     replace_activation(c, a, committed_at);

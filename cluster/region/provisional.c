@@ -17,6 +17,32 @@
 #include "cluster/model/action.h"
 #include "cluster/region/removal.h"
 
+static const struct {
+    const char *name, *text;
+} states[] = {
+    [ADOPTION_FINAL] = {"final", ""},
+    [ADOPTION_PENDING] = {"pending",
+                          "This node has heard that the other region was promoted, and serves no clients while it asks its own."},
+    [ADOPTION_PROVISIONAL] = {"provisional",
+                              "This node follows the other region, but serves no clients until most nodes of its own region do so too. "
+                              "Start them, or replace those that are gone for good. If a group has replaced them already, name this node "
+                              "in cairn-cluster add."},
+    [ADOPTION_DISOWNED] = {"disowned",
+                           "This node has followed a promotion of nodes that its own region has removed, and serves nothing. Stop it, "
+                           "empty its directory, and bring it back with cairn-cluster add in a group, or replace in a cluster. If the "
+                           "promoted region has the clients' data, stop the other nodes of this region instead, and restart this one."},
+};
+
+const char *region_adoption_name(enum adoption_state state)
+{
+    return states[state].name;
+}
+
+const char *region_adoption_text(enum adoption_state state)
+{
+    return states[state].text;
+}
+
 static void set_state(struct cluster *c, enum adoption_state state)
 {
     if (state == c->region->adoption)
@@ -28,11 +54,21 @@ static void set_state(struct cluster *c, enum adoption_state state)
     cluster_changed_durable(c);
 }
 
+/*
+ * The first replacement for a lost region has no majority there. It is enough that the node has no past in which it could have missed a
+ * removal, and that an operator has given it a list with the promoted nodes while it runs.
+ */
+static bool is_introduced(const struct cluster *c)
+{
+    return c->region->joined_empty && c->config.group.live_sets > 0 && group_config_size(&c->config.group, region_active(c)).nodes > 0;
+}
+
 void provisional_on_generation(struct cluster *c, bool is_vouched)
 {
-    set_state(c, c->generation > 1 && node_is_standby(c->myself) && !is_vouched ? ADOPTION_PROVISIONAL : ADOPTION_FINAL);
-    c->region->sets_at_adoption = c->config.group.live_sets;
-    if (c->region->adoption == ADOPTION_PROVISIONAL)
+    const bool is_provisional = c->generation > 1 && node_is_standby(c->myself) && !is_vouched && !is_introduced(c);
+
+    set_state(c, is_provisional ? ADOPTION_PROVISIONAL : ADOPTION_FINAL);
+    if (is_provisional)
         action_log(c, LOG_NOTICE, "Serving no clients until most nodes of region %s follow the promotion", c->myself->region);
 }
 
@@ -53,12 +89,11 @@ static bool region_has_followed(const struct cluster *c)
     return 2 * followers > (listed > 0 ? listed : known);
 }
 
-/* A group's list that an operator has set since is not an old one. Otherwise a lost region could not be replaced node by node. */
 void provisional_review(struct cluster *c)
 {
     if (c->region->adoption != ADOPTION_PROVISIONAL)
         return;
-    if (c->config.group.live_sets != c->region->sets_at_adoption || region_has_followed(c) || region_has_bug(c, REGION_BUG_ADOPTION_FINAL))
+    if (is_introduced(c) || region_has_followed(c) || region_has_bug(c, REGION_BUG_ADOPTION_FINAL))
         set_state(c, ADOPTION_FINAL);
 }
 
@@ -76,5 +111,5 @@ void provisional_on_refusal(struct cluster *c, const struct node *sender, const 
         strcmp(h->region, c->myself->region) != 0)
         return;
     set_state(c, ADOPTION_DISOWNED);
-    action_log(c, LOG_WARNING, "Node %.40s refuses the promotion. " REGION_DISOWNED_TEXT, sender->id);
+    action_log(c, LOG_WARNING, "Node %.40s refuses the promotion. %s", sender->id, region_adoption_text(ADOPTION_DISOWNED));
 }

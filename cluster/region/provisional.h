@@ -6,7 +6,7 @@
 
 #include "cluster/region/region_state.h"
 
-/* This node has entered a generation. is_vouched: it has taken part in the switchover, or an operator has just introduced it. */
+/* This node has entered a generation. is_vouched: it has taken part in the switchover, or has just been met by a cluster. */
 void provisional_on_generation(struct cluster *c, bool is_vouched);
 
 /* Runs after every event. */

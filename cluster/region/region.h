@@ -35,17 +35,11 @@ struct region_action {
     const struct promotion_action *promotion;
 };
 
-/* See provisional.c. */
-enum adoption_state { ADOPTION_FINAL, ADOPTION_PROVISIONAL, ADOPTION_DISOWNED };
+/* A node serves clients only in the first state. Pending: it has heard of a promotion, and asks its own region. See provisional.c. */
+enum adoption_state { ADOPTION_FINAL, ADOPTION_PENDING, ADOPTION_PROVISIONAL, ADOPTION_DISOWNED };
 
-#define REGION_DISOWNED_TEXT                                                                                                               \
-    "This node has followed a promotion of nodes that its own region has removed, and serves nothing. Stop it, empty its directory, and "  \
-    "bring it back with cairn-cluster add in a group, or replace in a cluster. If the promoted region has the clients' data, stop the "    \
-    "other nodes of this region instead, and restart this one."
-
-#define REGION_PROVISIONAL_TEXT                                                                                                            \
-    "This node follows the other region, but serves no clients until most nodes of its own region do so too. Start them, or replace "      \
-    "those that are gone for good. If a group has replaced them already, name this node in cairn-cluster add."
+const char *region_adoption_name(enum adoption_state state); /* for INFO */
+const char *region_adoption_text(enum adoption_state state); /* why the node does not serve, and what to do */
 
 struct region_status {
     uint64_t generation;              /* 0: no region is active yet */
@@ -53,7 +47,6 @@ struct region_status {
     char active[CLUSTER_REGION_SIZE]; /* "" in generation 0 */
     bool standby;                     /* this node is a standby node */
     enum adoption_state adoption;
-    bool defers_adoption;    /* it has heard of a promotion, and serves nothing while it asks its own region */
     unsigned standby_nodes;  /* in the whole cluster, this node included */
     unsigned standby_copies; /* those of them that replicate this node's shard, whether they are up or not */
     /* The name of a group's standby that is unlisted and silent, or "". Its nodes are counted above, because it may be promoted. */

@@ -61,10 +61,10 @@ struct region_state {
     msec_t refused_at, warned_at;  /* when a promotion of removed nodes was last heard, and last logged */
     struct buf deferred;           /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
-    enum adoption_state adoption;
-    unsigned sets_at_adoption; /* group_config.live_sets when this process entered the generation */
-    bool standby_is_unlisted;  /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
-    bool standby_is_dormant;   /* and that standby has fallen silent */
+    enum adoption_state adoption; /* never ADOPTION_PENDING, which follows from `deferred` */
+    bool joined_empty;            /* this process of a group had no earlier generation */
+    bool standby_is_unlisted;     /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
+    bool standby_is_dormant;      /* and that standby has fallen silent */
     enum standby_fate standby_fate;
     struct expected_standby expected;
 

@@ -193,11 +193,11 @@ void region_add_action(struct cluster *c, struct region_action action)
 
 struct region_status region_status(const struct cluster *c)
 {
+    const bool is_pending = c->region->deferred.size > 0 && !adoption_needs_list(c, c->region->deferred_header.sender);
     struct region_status status = {
         .generation = c->generation,
         .standby = node_is_standby(c->myself),
-        .adoption = c->region->adoption,
-        .defers_adoption = c->region->deferred.size > 0 && !adoption_needs_list(c, c->region->deferred_header.sender),
+        .adoption = c->region->adoption == ADOPTION_FINAL && is_pending ? ADOPTION_PENDING : c->region->adoption,
         .standby_nodes = c->standby_count,
         .standby_copies = standby_copies(c),
         .has_removed_standby = removal_has_any_standby(c),
@@ -205,6 +205,8 @@ struct region_status region_status(const struct cluster *c)
         .removal_is_unconfirmed = c->region->expected.exists && !c->region->expected.is_listed && c->standby_count == 0,
     };
 
+    status.has_rival =
+        status.removal_is_unconfirmed && c->region->refused_at != 0 && c->now - c->region->refused_at <= 2 * c->config.node_timeout_ms;
     memcpy(status.name, c->myself->region, sizeof status.name);
     memcpy(status.active, region_active(c), sizeof status.active);
     if (c->region->standby_is_dormant)
@@ -225,8 +227,7 @@ void region_report(struct cluster *c)
     if (is_same_role(&status, last) && status.standby_nodes == last->standby_nodes && status.standby_copies == last->standby_copies &&
         strcmp(status.dormant, last->dormant) == 0 && status.expects_standby == last->expects_standby &&
         status.removal_is_unconfirmed == last->removal_is_unconfirmed && strcmp(status.expected, last->expected) == 0 &&
-        status.has_removed_standby == last->has_removed_standby && status.adoption == last->adoption &&
-        status.defers_adoption == last->defers_adoption)
+        status.has_removed_standby == last->has_removed_standby && status.adoption == last->adoption && status.has_rival == last->has_rival)
         return;
     if (!is_same_role(&status, last) && status.generation > 0)
         action_log(c, LOG_NOTICE, "Region %s is active in generation %" PRIu64 ". This node is %s", status.active, status.generation,

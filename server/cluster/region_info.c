@@ -109,9 +109,7 @@ void region_info_write(void *node, struct buf *out)
     buf_append_format(out, "region_name:%s\r\nregion_role:%s\r\n", status.name, status.generation != 0 ? role : "undecided");
     buf_append_format(out, "region_active:%s\r\nregion_generation:%" PRIu64 "\r\n", status.active, status.generation);
     if (status.adoption != ADOPTION_FINAL)
-        buf_append_format(out, "region_adoption:%s\r\n", status.adoption == ADOPTION_DISOWNED ? "disowned" : "provisional");
-    else if (status.defers_adoption)
-        buf_append_str(out, "region_adoption:pending\r\n");
+        buf_append_format(out, "region_adoption:%s\r\n", region_adoption_name(status.adoption));
     if (is_dormant)
         buf_append_format(out, "region_dormant_standby:%s\r\n", status.dormant);
     buf_append_format(out, "region_standby_nodes:%u\r\n", is_dormant ? 0 : status.standby_nodes);

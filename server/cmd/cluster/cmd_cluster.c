@@ -223,15 +223,11 @@ static struct text read_text(struct call *c, cluster_service_reader *read)
  */
 static enum err require_final_adoption(struct call *c)
 {
-    const struct region_status region = cluster_service_region(service(c));
-    const enum adoption_state adoption = region.adoption;
+    const enum adoption_state adoption = cluster_service_region(service(c)).adoption;
 
-    if (adoption == ADOPTION_FINAL && !region.defers_adoption)
-        return OK;
     if (adoption == ADOPTION_FINAL)
-        return reply_error(c, "CLUSTERDOWN Clients get CLUSTERDOWN here, because the other region may have been promoted");
-    return reply_error(c, "CLUSTERDOWN Clients get CLUSTERDOWN here. %s",
-                       adoption == ADOPTION_DISOWNED ? REGION_DISOWNED_TEXT : REGION_PROVISIONAL_TEXT);
+        return OK;
+    return reply_error(c, "CLUSTERDOWN The slot map is not available (CLUSTERDOWN). %s", region_adoption_text(adoption));
 }
 
 static enum err cluster_nodes(struct call *c)

@@ -140,6 +140,9 @@ def follow_removed_region(r: Regions) -> RegionNode:
         equal(stray.state()["region_adoption"], "provisional")
         true(leads_nowhere(stray), "it leads no client to the removed region")
         stray.restart(kill=True)
+    if isinstance(r, RegionGroup):  # as a change of the test region's nodes does
+        must(stray, "CONFIG", "SET", "group-nodes", " ".join(f"{node.region}/{node.listed_address}" for node in r.nodes))
+        equal(stray.state()["region_adoption"], "provisional")
     r.start(others)
     wait_for_log(stray, "that its own region has removed")
     true(leads_nowhere(stray), "a disowned node leads no client there either")
