@@ -20,6 +20,7 @@
 #include "cluster/group/switchover.h"
 #include "cluster/group/unlisted_standby.h"
 #include "cluster/group/waiting.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/region/adoption.h"
 #include "cluster/region/removal.h"
 #include "cluster/sync/roster.h"
@@ -132,12 +133,12 @@ static bool witnesses_deny(const struct cluster *c, const struct sync_record *re
     return 2 * denials > record->witness_count;
 }
 
-/* A contact tells only the ID of the process at an address. The link that this node has dialled there tells its run. */
+/* A contact tells only the ID of the process at an address, which its clone has too. Older releases have no run to compare. */
 static bool is_at_listed_address(const struct cluster *c, const struct node *n, const struct link *l)
 {
-    const uint64_t run = n->out != NULL ? n->out->identity.run : 0;
-
-    return !link_is_inbound(l) || (contact_leads_to(c, contact_of(c, n), n) && (run == 0 || run == l->identity.run));
+    if (!link_is_inbound(l))
+        return true;
+    return contact_leads_to(c, contact_of(c, n), n) && (!l->identity.is_capable || identity_was_dialled(n, l->identity.run));
 }
 
 bool group_ignores_sync(const struct cluster *c, const struct node *sender, const struct link *l, const struct codec_sync *body)

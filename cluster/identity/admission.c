@@ -105,7 +105,7 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
 /* Rule 11. If this node has really gone back in time, the process at the listed address says so when this node dials it. */
 static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct identity_note *note)
 {
-    return cluster_is_group(c) && link_is_inbound(l) && (n->out == NULL || n->out->identity.run != note->run) &&
+    return cluster_is_group(c) && link_is_inbound(l) && !identity_was_dialled(n, note->run) &&
            note->addressee == identity_note_addressee(c->myself->id) && self_check_is_contradicted(c, note);
 }
 
@@ -154,7 +154,7 @@ static void refuse(struct cluster *c, struct link *l, struct node *n, const stru
                    link_is_inbound(l) ? l->peer_ip : node_host(c, l->node), h->port,
                    l->identity.verdict == IDENTITY_OUTDATED ? "its directory is an old copy"
                    : may_be_running(c, n)                   ? "that node is still connected"
-                                                            : "its state does not fit that of the other nodes, as if it came from a clone");
+                                                            : "its state does not fit that of the other nodes");
     if (run != 0)
         n->identity.rival = run;
     if (!link_is_inbound(l) || !l->identity.is_capable) { /* an older release would take any PONG for a lease */

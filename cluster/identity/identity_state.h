@@ -97,6 +97,12 @@ static inline bool identity_has_admitted(const struct cluster *c, const struct n
     return n != NULL && (n == c->myself || (n->identity.answered_at != 0 && n->identity.verdict == IDENTITY_ADMITTED));
 }
 
+/* Whether the process with this run has answered at the address that this node has for n. */
+static inline bool identity_was_dialled(const struct node *n, uint64_t run)
+{
+    return run != 0 && n->out != NULL && n->out->identity.run == run;
+}
+
 /* Whether n is known to exchange identity notes, also before it has been heard since the start. */
 static inline bool identity_is_tracked(const struct node *n)
 {

@@ -173,7 +173,7 @@ def node_of_cloned_cluster() -> None:
                 for node in others:
                     must(node, "CLUSTER", "MEET", "127.0.0.1", clone.port)
                     must(clone, "CLUSTER", "MEET", "127.0.0.1", node.port)
-                    wait_until(lambda: "as if it came from a clone" in node.log_tail(100), 60, "the clone is refused")
+                    wait_until(lambda: "its state does not fit" in node.log_tail(100), 60, "the clone is refused")
                 wait_until(lambda: all("handshake" not in ask(node, "CLUSTER", "NODES") for node in (clone, *others)), 60, "all give up")
                 equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
                 true(clone.address not in ask(master, "CLUSTER", "NODES"), "no client is sent to the clone")
