@@ -159,14 +159,18 @@ class Regions:
 
     def _activate(self, nodes: list[RegionNode], command: str, *options: str) -> str:
         """Returns the tool's output. On a busy machine nodes may lag or seem silent, so a refusal is printed and the command repeated."""
-        node = next(node for node in nodes if node.is_running)
+        node, refusals = next(node for node in nodes if node.is_running), []
 
         def output() -> str:
             done = node.tool(command, node.address, *options, "--yes")
             if done.returncode != 0:
+                refusals.append(done.stderr.strip())
                 print(f"      {command} is repeated after: {done.stderr.strip()}")
             return done.stdout if done.returncode == 0 else ""
-        text: str = wait_until(output, 90, f"cairn-cluster {command} succeeds", 1)
+        try:
+            text: str = wait_until(output, 90, f"cairn-cluster {command} succeeds", 1)
+        except AssertionError as failure:
+            raise AssertionError(f"{failure}: {refusals[-1:]}") from None
         self.exchange_roles()
         return text
 
