@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import binascii
 import contextlib
+import re
 import signal
 import subprocess
 from collections.abc import Callable, Iterable
@@ -232,6 +233,10 @@ class RegionCluster(Regions):
                 must(node, "CLUSTER", "MEET", other.host, other.port)
             if i >= self.shards:        # one at a time, because spares would choose their shards themselves
                 self.replicate(node, masters[i % self.shards])
+        ids = {node.id for node in self.nodes}
+        for node in self.nodes:     # as cairn-cluster does, because a test may kill the nodes that would introduce the others
+            saved = Path(node.folder, "nodes.conf")
+            wait_until(lambda: ids <= set(re.findall(r"(?m)^\w+", saved.read_text())), 60, f"{node.address} has saved all nodes")
 
     def replicate(self, node: RegionNode, master: RegionNode) -> None:
         def refusal() -> str:
