@@ -16,6 +16,7 @@ struct run {
     struct net_endpoint seeds[SEEDS_MAX];
     unsigned copies, repeats;
     bool has_plan, is_done;
+    struct buf emptied; /* the IDs of the nodes with plan_wish.was_emptied, each with its terminator */
 
     struct waiter waiter;
     bool has_advanced; /* in this round, although its step may not be complete */
@@ -123,6 +124,21 @@ static enum err take_step(struct run *r, const struct census *c, const struct pl
     return OK;
 }
 
+static void recall_emptied(const struct run *r, const struct inventory *inventory, struct plan_goal *goal)
+{
+    for (size_t at = 0; at < r->emptied.size; at += INVENTORY_ID_SIZE)
+        for (size_t i = 0; i < inventory->count; i++)
+            goal->wishes[i].was_emptied |= strcmp(inventory->nodes[i].id, (const char *)r->emptied.data + at) == 0;
+}
+
+static void keep_emptied(struct run *r, const struct inventory *inventory, const struct plan_goal *goal)
+{
+    buf_clear(&r->emptied);
+    for (size_t i = 0; i < inventory->count; i++)
+        if (goal->wishes[i].was_emptied)
+            buf_append(&r->emptied, inventory->nodes[i].id, INVENTORY_ID_SIZE);
+}
+
 static enum err advance(struct run *r, const struct census *c, struct plan_goal *goal)
 {
     struct plan_step step;
@@ -137,11 +153,14 @@ static enum err advance(struct run *r, const struct census *c, struct plan_goal 
         r->copies = plan_usual_copies(&c->inventory, goal);
     if (goal->copies == 0)
         goal->copies = r->copies;
+    recall_emptied(r, &c->inventory, goal);
     if (!r->has_plan)
         TRY(look_ahead(r, c, goal));
     if (r->is_done)
         return OK;
     plan_next(&c->inventory, goal, &step);
+    plan_note_emptied(&c->inventory, goal, &step);
+    keep_emptied(r, &c->inventory, goal);
     e = take_step(r, c, &step);
     plan_step_fini(&step);
     return e;
@@ -175,12 +194,14 @@ enum err pursue(const struct admin *a, const struct pursuit *p)
 {
     struct admin watched = *a;
     struct run r = {.admin = &watched, .pursuit = p, .options = p->census, .waiter = {.admin = a}, .began_ms = a->now_ms(a->context)};
+    enum err e = OK;
 
     watched.has_advanced = &r.has_advanced;
-    while (!r.is_done) {
-        const enum err e = run_round(&r);
-
-        TRY(e == ERR_AGAIN ? pause_round(&r) : e);
+    while (e == OK && !r.is_done) {
+        e = run_round(&r);
+        if (e == ERR_AGAIN)
+            e = pause_round(&r);
     }
-    return OK;
+    buf_free(&r.emptied);
+    return e;
 }

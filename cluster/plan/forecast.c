@@ -111,6 +111,18 @@ static void move_slots(struct inventory *inventory, const struct plan_move *move
     }
 }
 
+void plan_note_emptied(const struct inventory *inventory, struct plan_goal *goal, const struct plan_step *step)
+{
+    for (size_t i = 0; i < inventory->count && step->kind == PLAN_MOVE; i++) {
+        const size_t master = inventory->nodes[i].master;
+        unsigned moved = 0;
+
+        for (size_t k = 0; k < step->move_count && goal->wishes[i].leaves; k++)
+            moved += step->moves[k].source == master ? step->moves[k].slot_count : 0;
+        goal->wishes[i].was_emptied |= moved > 0 && moved == inventory_slot_count(inventory, master);
+    }
+}
+
 void plan_apply(struct inventory *inventory, struct plan_goal *goal, const struct plan_step *step)
 {
     switch (step->kind) {

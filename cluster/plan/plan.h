@@ -31,6 +31,7 @@ struct plan_wish {
     bool leaves;        /* it is to be removed, whether it is up or not */
     bool restarts;      /* it has yet to be restarted */
     bool has_restarted; /* by this job, which therefore waits for it even if it is a standby node */
+    bool was_emptied;   /* this job has moved its shard's last slots away, so it follows another shard only until it leaves */
     size_t shard_of;    /* a joining node is to hold a copy of this node's shard; INVENTORY_NONE lets the planner choose */
     double weight;      /* of a master's share of the slots */
 };
@@ -102,6 +103,9 @@ const char *plan_kind_name(enum plan_kind kind);
 
 /* The number of copies that `copies` 0 stands for. A caller that takes several steps should put it into its goal at the start. */
 unsigned plan_usual_copies(const struct inventory *inventory, const struct plan_goal *goal);
+
+/* Sets `was_emptied` for a step that is about to be taken. A caller that takes several steps should keep that in its goal. */
+void plan_note_emptied(const struct inventory *inventory, struct plan_goal *goal, const struct plan_step *step);
 
 /* Changes the inventory and the goal as if the step had succeeded and its full sync had ended. All indices stay valid. */
 void plan_apply(struct inventory *inventory, struct plan_goal *goal, const struct plan_step *step);

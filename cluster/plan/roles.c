@@ -123,6 +123,27 @@ static bool lacks_copies(struct draft *d, struct draft_shard *s)
     return true;
 }
 
+/* A copy in another zone counts only while it works. */
+static bool stays_spread(struct draft *d, struct draft_shard *s, struct draft_node *n)
+{
+    const struct draft_node *working = NULL;
+
+    if (matching_is_confined(d, s) && n->domain[d->spread_level] != s->placed->domain[d->spread_level])
+        return draft_hold(d, PLAN_REFUSED, n, "Without %s, all copies of its shard would be in one zone or on one machine.",
+                          draft_name(d, n));
+    for (const struct draft_node *other = s->placed; other != NULL; other = other->next_placed) {
+        if (other->healthy && working != NULL && other->domain[d->spread_level] != working->domain[d->spread_level])
+            return true;
+        working = other->healthy ? other : working;
+    }
+    if (d->copies == 1 || working == NULL || n->domain[d->spread_level] == working->domain[d->spread_level])
+        return true;
+    for (struct draft_node *other = s->placed; other != NULL; other = other->next_placed)
+        if (other->domain[d->spread_level] != working->domain[d->spread_level])
+            return is_complete(d, other);
+    return true;
+}
+
 /* An operator may remove a dead node without a successor, because that loses nothing. A repair keeps it, since it may come back. */
 static bool can_do_without(struct draft *d, struct draft_shard *s, struct draft_node *n)
 {
@@ -135,9 +156,8 @@ static bool can_do_without(struct draft *d, struct draft_shard *s, struct draft_
         return draft_hold(d, PLAN_REFUSED, n,
                           "Without %s, its shard would have only %u of %u copies. Replace the node, or remove all nodes of the shard.",
                           draft_name(d, n), s->placed_count, d->copies);
-    if (is_careful && matching_is_confined(d, s) && n->domain[d->spread_level] != s->placed->domain[d->spread_level])
-        return draft_hold(d, PLAN_REFUSED, n, "Without %s, all copies of its shard would be in one zone or on one machine.",
-                          draft_name(d, n));
+    if (is_careful && !n->wish->was_emptied && !stays_spread(d, s, n))
+        return false;
     for (const struct draft_node *other = s->placed; other != NULL; other = other->next_placed)
         working += other->healthy;
     for (struct draft_node *other = s->placed; other != NULL; other = other->next_placed) {

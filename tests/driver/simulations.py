@@ -176,6 +176,9 @@ RUNS = [
     Run("an UPDATE from the source does not take an open claim from the target's replica", "--moving --seed 600159"),
     Run("a node that has missed a replaced master's import accepts it in the end", "--regions --seed 400583"),
     Run("a shard whose copies are all in one zone gets the only spare replica from another", "--planner --seed 171162780"),
+    Run("a copy stays while the only other zone of its shard is down", "--planner --seed 101979"),
+    Run("a removed shard's replica leaves although the shard that it follows has only one zone", "--planner --seed 798820595"),
+    Run("a repair that needs a node in another zone ends when it gets one", "--planner --seed 700296"),
     # These seeds have found faults of the checker.
     Run("a promotion that is committed late and leaves more shards than standby nodes still serves", "--regions --seed 1163"),
     Run("a replica migration that is due is not blamed on the link between the regions", "--regions --sync --seed 100181"),

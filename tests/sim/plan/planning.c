@@ -43,6 +43,7 @@ static void plan(struct life *l, struct plan_step *step)
         m->violation = promises_of_step(m, step);
     if (m->violation == NULL && model_random(m, 8) == 0)
         m->violation = promises_of_order(m, step);
+    plan_note_emptied(&m->now, &m->goal, step);
 }
 
 /* The second planner is slow, so its steps can be many rounds old. */
@@ -101,6 +102,21 @@ static void add_nodes(struct model *m, unsigned count, size_t shard_of)
         m->goal.wishes[node].shard_of = shard_of;
         m->now.nodes[node].is_member = node == 0 || m->goal.job == PLAN_JOB_REPAIR;
     }
+}
+
+/* As an operator would, this chooses the zone with the fewest spare nodes once chance has not helped for long. */
+static void add_missing_node(struct model *m)
+{
+    unsigned spares['z' - 'a' + 1] = {0}, scarcest = 0;
+
+    for (size_t i = 0; i < m->started; i++)
+        if (m->now.nodes[i].is_member && m->now.nodes[i].up && inventory_slot_count(&m->now, m->now.nodes[i].master) == 0)
+            spares[m->now.nodes[i].zone[0] - 'a']++;
+    for (unsigned zone = 1; zone < m->zones; zone++)
+        scarcest = spares[zone] < spares[scarcest] ? zone : scarcest;
+    add_nodes(m, 1, INVENTORY_NONE);
+    if (m->started > MODEL_NODES_MAX / 2)
+        m->now.nodes[m->started - 1].zone[0] = (char)('a' + scarcest);
 }
 
 static size_t random_member(struct model *m)
@@ -185,7 +201,7 @@ static bool run_job(struct life *l)
     if (is_stormy)
         storm(l);
     while ((end = finish(l)) == PLAN_WAIT && m->goal.job == PLAN_JOB_REPAIR && m->started < MODEL_NODES_MAX)
-        add_nodes(m, 1, INVENTORY_NONE);
+        add_missing_node(m);
     if (m->violation != NULL)
         return false;
     if (end == PLAN_DONE)

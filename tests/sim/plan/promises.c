@@ -45,7 +45,8 @@ static const char *check_departure(const struct model *m, const struct plan_step
         return "a master, or a replica that may replace one, gives up its data";
     if (after.copies < m->goal.copies && (n->up || !m->goal.wishes[step->node].leaves))
         return "a copy is given up before its successor is complete";
-    if (before.zones > 1 && after.zones == 1 && keeps_several_zones(m))
+    /* A node that follows this shard only because its own was emptied has never been one of its zones. */
+    if (before.zones > 1 && after.zones == 1 && keeps_several_zones(m) && !m->goal.wishes[step->node].was_emptied)
         return "a shard gives up its second zone";
     return NULL;
 }
