@@ -117,7 +117,7 @@ static struct obstacle obstacle_to_joining(const struct cluster *c, const struct
     return obstacle(invited ? OBSTACLE_NONE : OBSTACLE_NOT_INVITED, source, NULL);
 }
 
-static bool awaits_own_region(const struct cluster *c, const struct contact *source)
+static bool awaits_silent_neighbour(const struct cluster *c, const struct contact *source)
 {
     if (sync_region_generation(&source->hello.record) <= 1 || c->now - c->group->list_since >= OWN_REGION_WAIT_MS ||
         strcmp(source->region, c->myself->region) == 0)
@@ -232,7 +232,7 @@ void founding_run(struct cluster *c)
 {
     const struct contact *source = best_informed(c);
 
-    if (founding_obstacle(c).kind != OBSTACLE_NONE || (source != NULL && awaits_own_region(c, source)))
+    if (founding_obstacle(c).kind != OBSTACLE_NONE || (source != NULL && awaits_silent_neighbour(c, source)))
         return;
     if (source != NULL)
         join(c, &source->hello.record);

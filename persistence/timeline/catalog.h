@@ -95,7 +95,7 @@ struct catalog_owner {
 struct catalog_options {
     uint64_t ignored_generation; /* the operator says that the promotion which began it was discarded; 0: none */
     size_t backups_max;          /* reads only the newest ones; 0: all */
-    bool outline;                /* keeps no lists of files, and searches no log for moves. That is enough for ranges_check_present */
+    bool outline;                /* keeps no lists of files, and searches no log for moves. That is enough for ranges_check_running */
 };
 
 struct catalog {
@@ -120,6 +120,12 @@ void catalog_free(struct catalog *c); /* accepts NULL */
 
 /* Whether the master of a run had its first slots from the start, as after a promotion. */
 bool catalog_began_with_slots(const struct catalog_run *r);
+
+/* False for an empty run, and for that of a cluster node which never had a slot. */
+static inline bool catalog_run_has_data(const struct catalog_run *r)
+{
+    return r->run.reached > 0 && (r->notes.node[0] == '\0' || r->notes.changes.count > 0);
+}
 
 /* Whether a history has an archive and no known successor. */
 bool catalog_is_end(const struct catalog *c, size_t history);

@@ -166,42 +166,56 @@ static bool is_usual_end(const struct catalog *c, size_t owner, const struct ran
     return last->to_ms - last->from_ms < catalog_interval_ms(c, owner) + LATE_MS;
 }
 
-/* Judges the interval from end->from_ms to next_ms. Returns ERR_AGAIN if the archive is incomplete from there on in the usual way. */
-static enum err end_check(const struct catalog *c, size_t owner, struct judge *judge, struct range *end, msec_t next_ms, bool *settled)
+struct end_check {
+    const struct catalog *catalog;
+    size_t owner;
+    msec_t handover_ms; /* the time that a successor gets to archive */
+    struct judge *judge;
+    struct range end;
+    bool settled;
+};
+
+/* Judges the interval from end.from_ms to next_ms. Returns ERR_AGAIN if the archive is incomplete from there on in the usual way. */
+static enum err interval_check(struct end_check *k, msec_t next_ms)
 {
-    struct question q = question_at(c, owner, end->from_ms);
+    struct question q = question_at(k->catalog, k->owner, k->end.from_ms);
     struct verdict v;
     bool complete;
 
     if (q.backup == NULL)
         return err_set(ERR_NOT_FOUND, NO_BACKUP);
     q.is_last = true;
-    complete = verdict_at(judge, &q, &v);
+    complete = verdict_at(k->judge, &q, &v);
     sources_free(&v.sources);
-    end->lack = v.lacks.first;
-    if (settled != NULL)
-        *settled &= end->lack != LACK_HANDOVER && memchr(v.lacks.of_slot, LACK_NO_OWNER, SLOTS) == NULL;
-    if (end->lack == LACK_HANDOVER && settled != NULL && end->to_ms - next_ms < NEW_OWNER_MS)
+    k->end.lack = v.lacks.first;
+    k->settled &= k->end.lack != LACK_HANDOVER && memchr(v.lacks.of_slot, LACK_NO_OWNER, SLOTS) == NULL;
+    if (complete || (k->end.lack == LACK_HANDOVER && k->end.to_ms + 1 - next_ms < k->handover_ms))
         return OK;
-    if (complete)
-        return OK;
-    return is_usual_end(c, owner, end) ? ERR_AGAIN : err_set(ERR_NOT_FOUND, "%s", v.lacks.reason);
+    return is_usual_end(k->catalog, k->owner, &k->end) ? ERR_AGAIN : err_set(ERR_NOT_FOUND, "%s", v.lacks.reason);
 }
 
-enum err ranges_check_present(const struct catalog *c, size_t owner, bool *settled)
+static enum err end_check(const struct catalog *c, size_t owner, msec_t handover_ms, bool *settled)
 {
-    struct judge *judge = judge_new(c, owner);
-    struct range end = {.to_ms = c->owners[owner].seen_ms};
+    struct end_check k = {c, owner, handover_ms, judge_new(c, owner), .end.to_ms = c->owners[owner].seen_ms, .settled = true};
     msec_t *moments;
     enum err e = ERR_AGAIN;
 
-    if (settled != NULL)
-        *settled = true;
     for (size_t i = ranges_moments(c, owner, &moments); i > 1 && e == ERR_AGAIN; i--) {
-        end.from_ms = moments[i - 2];
-        e = end_check(c, owner, judge, &end, moments[i - 1], settled);
+        k.end.from_ms = moments[i - 2];
+        e = interval_check(&k, moments[i - 1]);
     }
     free(moments);
-    judge_free(judge);
+    judge_free(k.judge);
+    *settled = k.settled;
     return e == ERR_AGAIN ? OK : e;
+}
+
+enum err ranges_check_present(const struct catalog *c, size_t owner)
+{
+    return end_check(c, owner, 0, &(bool){false});
+}
+
+enum err ranges_check_running(const struct catalog *c, size_t owner, bool *settled)
+{
+    return end_check(c, owner, NEW_OWNER_MS, settled);
 }

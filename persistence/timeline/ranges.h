@@ -28,11 +28,14 @@ void ranges_free(struct ranges *r);
 /*
  * Whether the latest writes of an owner can be restored, apart from those that masters have yet to archive. ERR_NOT_FOUND,
  * with the reason: they cannot.
- *
- * A running master passes `settled`. It becomes false if a slot's new master has yet to show up in the archive, so that the caller asks
- * again soon. Without it, the successor of a master that has handed over gets no time for that.
  */
-enum err ranges_check_present(const struct catalog *c, size_t owner, bool *settled) WARN_UNUSED;
+enum err ranges_check_present(const struct catalog *c, size_t owner) WARN_UNUSED;
+
+/*
+ * The same for a running master, which gives the successor of another one a few seconds to show up in the archive. *settled is false
+ * meanwhile, so that the caller asks again soon.
+ */
+enum err ranges_check_running(const struct catalog *c, size_t owner, bool *settled) WARN_UNUSED;
 
 /* The moments at which the verdict may change, ascending. The last one follows all that is known of the owner. The caller frees them. */
 size_t ranges_moments(const struct catalog *c, size_t owner, msec_t **out);

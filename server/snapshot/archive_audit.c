@@ -76,7 +76,7 @@ static void judge_own(const struct catalog *c, const char *replid, struct result
     if (r->is_replaced)
         e = err_set(ERR_INVALID, "the other region has been promoted, so restores ignore this one");
     else
-        e = ranges_check_present(c, h->owner, &r->settled);
+        e = ranges_check_running(c, h->owner, &r->settled);
     r->restorable = e == OK ? RESTORABLE_YES : RESTORABLE_NO;
     r->settled &= e == OK;
     r->is_gap = e != OK && !r->is_replaced && c->owners[h->owner].newest != NULL;

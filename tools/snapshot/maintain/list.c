@@ -35,7 +35,7 @@ static bool shows_owner(const struct listing *l, size_t owner)
     if (l->only != CATALOG_NONE)
         return owner == l->only;
     for (const struct catalog_run *r = l->c->runs; r != l->c->runs + l->c->run_count; r++)
-        any |= l->c->histories[r->history].owner == owner && r->run.reached > 0 && (r->notes.node[0] == '\0' || r->notes.changes.count > 0);
+        any |= l->c->histories[r->history].owner == owner && catalog_run_has_data(r);
     return any && !l->c->owners[owner].is_redundant;
 }
 

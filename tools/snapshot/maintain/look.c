@@ -235,7 +235,7 @@ static void verify_gaps(struct verify *v, size_t owner)
     bool is_open;
 
     ranges_find(v->catalog, owner, &ranges);
-    is_open = ranges_check_present(v->catalog, owner, NULL) != OK;
+    is_open = ranges_check_present(v->catalog, owner) != OK;
     v->open_gaps += is_open;
     if (is_open && !ends_with_gap(&ranges, err_text()))
         printf("gap:owner %s, at present: %s\n", o->id, err_text());
@@ -260,8 +260,8 @@ static bool needs_restores(const struct catalog *c, size_t owner)
         if (generations_outlives(c, owner, c->owners[i].seen_ms, c->owners[owner].seen_ms))
             return false;
     for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
-        if (c->histories[r->history].owner == owner && r->noted && r->run.reached > 0) /* old runs do not name their cluster */
-            has_log |= r->notes.node[0] == '\0' || r->notes.changes.count > 0;
+        if (c->histories[r->history].owner == owner && r->noted) /* old runs do not name their cluster */
+            has_log |= catalog_run_has_data(r);
     return has_log && c->owners[owner].wrote && c->owners[owner].origin != CATALOG_DISCARDED && !c->owners[owner].has_rejoined;
 }
 
@@ -269,7 +269,7 @@ static void verify_without_backup(struct verify *v, size_t owner)
 {
     const struct catalog *c = v->catalog;
 
-    if (c->log_damage != NULL || !needs_restores(c, owner) || ranges_check_present(c, owner, NULL) == OK)
+    if (c->log_damage != NULL || !needs_restores(c, owner) || ranges_check_present(c, owner) == OK)
         return;
     printf("gap:owner %s: %s\n", c->owners[owner].id, err_text());
     v->open_gaps++;
