@@ -167,6 +167,34 @@ START_TEST(original__that_thaws_after_its_clone_has_served_and_stopped_waits_for
 }
 END_TEST
 
+/* It remembers a start that its peer has not made: of no peer, of one as after a rollback, or of all as a clone does. */
+START_TEST(moved_node__is_ignored_if_it_knows_other_starts_of_all_its_peers)
+{
+    const unsigned moved = EAST + 1;
+    struct cluster *c = sites_core(&s, moved);
+    const size_t strangers = _i == 2 ? c->node_count - 1 : (size_t)_i;
+    char id[CLUSTER_ID_SIZE + 1];
+
+    memcpy(id, c->myself->id, sizeof id);
+    for (size_t i = 1; i <= strangers; i++)
+        c->nodes[i]->identity.highest.version += 1 << 19;
+    take_snapshot(moved);
+    world_lose(s.world, moved, WORLD_KILLED);
+    for (unsigned node = EAST; node < EAST_EXTRA; node++)
+        if (node != moved) {
+            kill_and_restart(node);
+            sites_run(&s, SITES_SETTLE_MS);
+        }
+    start_from_snapshot(SPARE, moved);
+    sites_run(&s, 3 * (msec_t)SITES_SETTLE_MS);
+    for (unsigned node = EAST; node < EAST_EXTRA; node++)
+        if (node != moved) {
+            ck_assert_uint_eq(world_node_at(node_find(sites_core(&s, node), id)->ip), _i == 2 ? moved : SPARE);
+            ck_assert_int_eq(status_of(node), IDENTITY_STATUS_OK);
+        }
+}
+END_TEST
+
 /* ---- Rollbacks ---- */
 
 START_TEST(rollback__is_found_after_restarts_without_a_network)
@@ -426,6 +454,7 @@ int main(void)
     tcase_add_loop_test(tests, clone__that_is_old_does_not_displace_an_original_that_is_down, 0, 3);
     tcase_add_test(tests, original__that_thaws_after_its_clone_has_taken_its_place_gives_up);
     tcase_add_loop_test(tests, original__that_thaws_after_its_clone_has_served_and_stopped_waits_for_an_operator, 0, 2);
+    tcase_add_loop_test(tests, moved_node__is_ignored_if_it_knows_other_starts_of_all_its_peers, 0, 3);
     tcase_add_test(tests, rollback__is_found_after_restarts_without_a_network);
     tcase_add_test(tests, rollback__to_before_a_replica_was_attached_waits_for_it_after_a_restart_too);
     tcase_add_test(tests, rollback__of_a_master_to_its_time_as_a_replica_causes_an_ordinary_failover);
