@@ -45,6 +45,7 @@ const char *identity_status_name(enum identity_status status);
  * then, and passes it to the next process before the first step. Any text is safe to pass.
  */
 void identity_print_watermarks(const struct cluster *c, struct buf *out);
+void identity_print_running_time(const struct cluster *c, struct buf *out); /* belongs to that text, but is no reason to save it */
 void identity_merge_watermarks(struct cluster *c, struct slice text);
 
 #define IDENTITY_COPY_ADVICE                                                                                                               \

@@ -2,7 +2,7 @@
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
  *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [unseenAddress 1] [gapHistory N gapStart N] [foundEnd N]
- *     [leap-FROM TO]... [seen-ID-GENERATION-POSITION VERSION]...
+ *     [leap-FROM TO]... [ranUntil MS] [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 
@@ -88,7 +88,7 @@ void identity_merge_watermarks(struct cluster *c, struct slice text)
 
     while (c->conf_version > WATERMARK_UNVERSIONED && variables_next(&text, &name, &value))
         if (num_parse_u64(value, &version))
-            load_watermark(c, name, version);
+            (void)(version_leaps_load_time(c, name, version) || load_watermark(c, name, version));
 }
 
 static void load_found_end(struct identity_state *s, uint64_t position)

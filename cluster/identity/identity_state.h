@@ -43,6 +43,7 @@ struct identity_state {
     bool keeps_found; /* found.log_position is saved too, because this master may log expiries and marks before it serves */
     struct version_leap leaps[VERSION_LEAPS_MAX]; /* the oldest first */
     unsigned leap_count;
+    msec_t ran_until; /* the last confirmed process was still running then; 0: not known */
 
     uint64_t recovery_run; /* the run in which the last recovery began */
 

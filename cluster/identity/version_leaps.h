@@ -12,8 +12,9 @@ void version_leaps_make(struct cluster *c);
 /* Whether only another start of this node, such as that of a clone, can have had this version. */
 bool version_leaps_is_foreign(const struct cluster *c, uint64_t version);
 
-/* The variables in nodes.conf. version_leaps_load returns false for any other. */
+/* The variables in nodes.conf. The loaders return false for any other, and the second one takes only the running time. */
 void version_leaps_print(const struct cluster *c, struct buf *out);
 bool version_leaps_load(struct cluster *c, struct slice name, uint64_t value);
+bool version_leaps_load_time(struct cluster *c, struct slice name, uint64_t value);
 
 #endif

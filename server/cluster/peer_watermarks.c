@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "cluster/identity/identity.h"
@@ -16,6 +17,7 @@
 
 enum {
     PAUSE_MS = 1000,
+    IDLE_PAUSE_MS = 60000,
     BYTES_PER_MS = 4, /* a larger file is saved less often */
     FILE_BYTES_MAX = 4 << 20,
     SUM_LINE_SIZE = 18,
@@ -56,6 +58,7 @@ static void run(void *context)
     char name[VFS_PATH_MAX];
     struct buf text = {0};
     uint64_t saved_sum = 0;
+    msec_t saved_ms = 0;
     bool goes_on = true, has_failed = false;
 
     name_file(s, name);
@@ -67,9 +70,13 @@ static void run(void *context)
         buf_clear(&text);
         pthread_mutex_lock(&s->core_lock);
         identity_print_watermarks(s->core, &text);
+        sum = hash_sum(buf_slice(&text));
+        if (text.size > 0)
+            identity_print_running_time(s->core, &text);
         pthread_mutex_unlock(&s->core_lock);
-        if (text.size == 0 || (sum = hash_sum(buf_slice(&text))) == saved_sum)
+        if (text.size == 0 || (sum == saved_sum && goes_on && clock_steady_ms() - saved_ms < IDLE_PAUSE_MS))
             continue;
+        saved_ms = clock_steady_ms();
         append_sum(buf_slice(&text), &text);
         e = atomic_file_write(vfs_posix(), s->dir, name, buf_slice(&text));
         if (e == OK)

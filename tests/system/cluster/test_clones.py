@@ -2,6 +2,7 @@
 import contextlib
 import re
 import shutil
+import time
 from pathlib import Path
 
 from harness.clones import saved_version, serving_master, shard, snapshot_of, version_in
@@ -139,6 +140,8 @@ def node_of_cloned_group() -> None:
 def master_of_cloned_cluster(nodes: list[Server]) -> tuple[Server, Server]:
     """Runs clones of all nodes as a cluster of their own, through a failover. Returns their stopped master, and its original."""
     options = {"sync_replication": nodes[0].options["sync_replication"], "cluster_secret": "the-secret-of-the-clones"}
+    later_version = max(version_in(node.folder) for node in nodes) + 2 ** 21  # closer starts cannot be told apart
+    wait_until(lambda: time.time() * 1024_000 > later_version, 60, "the originals have run for a moment")
     clones = [Server(cluster=True, folder=snapshot_of(node), **options) for node in nodes]
     with contextlib.ExitStack() as stack:
         for clone in clones:
@@ -150,9 +153,8 @@ def master_of_cloned_cluster(nodes: list[Server]) -> tuple[Server, Server]:
         replica = next(clone for clone in clones[1:] if clone is not serving_master(clones))
         wait_until(lambda: ask(replica, "CLUSTER", "FAILOVER") and field(replica, "role") == "master", 60, "a clone takes over", 1)
         must(serving_master([replica]), "SET", "key", "staging")
-        for node, clone in zip(nodes, clones):
-            wait_until(lambda: clone is replica or saved_version(replica, clone) > version_in(node.folder) + 2 ** 16, 60,
-                       "it knows the other clones")
+        for clone in clones:
+            wait_until(lambda: clone is replica or saved_version(replica, clone) > later_version, 60, "it knows the other clones")
     return replica, nodes[clones.index(replica)]
 
 
@@ -175,7 +177,11 @@ def node_of_cloned_cluster() -> None:
                     must(clone, "CLUSTER", "MEET", "127.0.0.1", node.port)
                     wait_until(lambda: "its state does not fit" in node.log_tail(100), 60, "the clone is refused")
                 wait_until(lambda: all("handshake" not in ask(node, "CLUSTER", "NODES") for node in (clone, *others)), 60, "all give up")
-                equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
+                for node in others:
+                    must(clone, "CLUSTER", "MEET", "127.0.0.1", node.restart().port)
+                master = serving_master(others)
+                true(not any("node_rolled_back" in node.log_tail(1000) for node in others), "no node believes the clone at its start")
+                equal(ask(master, "GET", "key"), "production")
                 true(clone.address not in ask(master, "CLUSTER", "NODES"), "no client is sent to the clone")
             wait_field(original.start(), "master_link_status", "up")
 

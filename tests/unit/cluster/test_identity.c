@@ -177,7 +177,7 @@ START_TEST(moved_node__is_ignored_if_it_knows_other_starts_of_all_its_peers)
 
     memcpy(id, c->myself->id, sizeof id);
     for (size_t i = 1; i <= strangers; i++)
-        c->nodes[i]->identity.highest.version += 1 << 19;
+        c->nodes[i]->identity.highest.version += 3 << 19;
     take_snapshot(moved);
     world_lose(s.world, moved, WORLD_KILLED);
     for (unsigned node = EAST; node < EAST_EXTRA; node++)
@@ -191,6 +191,31 @@ START_TEST(moved_node__is_ignored_if_it_knows_other_starts_of_all_its_peers)
         if (node != moved) {
             ck_assert_uint_eq(world_node_at(node_find(sites_core(&s, node), id)->ip), _i == 2 ? moved : SPARE);
             ck_assert_int_eq(status_of(node), IDENTITY_STATUS_OK);
+        }
+}
+END_TEST
+
+START_TEST(moved_node__that_knows_other_starts_does_not_make_starting_peers_think_they_were_rolled_back)
+{
+    const unsigned moved = EAST + 1;
+    struct cluster *c = sites_core(&s, moved);
+
+    for (size_t i = 1; i < c->node_count; i++)
+        c->nodes[i]->identity.highest.version = (uint64_t)c->now << 10;
+    take_snapshot(moved);
+    world_lose(s.world, moved, WORLD_KILLED);
+    sites_run(&s, SITES_SETTLE_MS);
+    for (unsigned node = EAST; node < EAST_EXTRA; node++)
+        if (node != moved) {
+            sites_command(&s, node, CLUSTER_CMD_SAVECONFIG, "");
+            world_lose(s.world, node, WORLD_KILLED);
+        }
+    start_from_snapshot(SPARE, moved);
+    for (unsigned node = EAST; node < EAST_EXTRA; node++)
+        if (node != moved) {
+            world_restart(s.world, node);
+            sites_run(&s, SITES_TIMEOUT_MS);
+            ck_assert_int_ne(status_of(node), IDENTITY_STATUS_ROLLED_BACK);
         }
 }
 END_TEST
@@ -455,6 +480,7 @@ int main(void)
     tcase_add_test(tests, original__that_thaws_after_its_clone_has_taken_its_place_gives_up);
     tcase_add_loop_test(tests, original__that_thaws_after_its_clone_has_served_and_stopped_waits_for_an_operator, 0, 2);
     tcase_add_loop_test(tests, moved_node__is_ignored_if_it_knows_other_starts_of_all_its_peers, 0, 3);
+    tcase_add_test(tests, moved_node__that_knows_other_starts_does_not_make_starting_peers_think_they_were_rolled_back);
     tcase_add_test(tests, rollback__is_found_after_restarts_without_a_network);
     tcase_add_test(tests, rollback__to_before_a_replica_was_attached_waits_for_it_after_a_restart_too);
     tcase_add_test(tests, rollback__of_a_master_to_its_time_as_a_replica_causes_an_ordinary_failover);
