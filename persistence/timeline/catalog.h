@@ -45,10 +45,11 @@ struct catalog_history {
 struct catalog_run {
     struct archive_run run;
     size_t history;
-    lsn_t first;    /* where its segments begin; after a prune that is later than run.begun */
-    bool noted;     /* false: an older version wrote it, and there are no notes */
-    bool shortened; /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
-    bool replaced;  /* another node has recorded that its master has a successor. It is read only if no successor is known */
+    lsn_t first;     /* where its segments begin; after a prune that is later than run.begun */
+    bool noted;      /* false: an older version wrote it, and there are no notes */
+    bool shortened;  /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
+    bool lost_notes; /* there are none, although its master must have written them */
+    bool replaced;   /* another node has recorded that its master has a successor. It is read only if no successor is known */
     struct archive_notes notes;
     msec_t *moved_ms;                  /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
     msec_t moves_from_ms, moves_to_ms; /* outside this time, its shard had the slots with which the notes begin */
@@ -141,6 +142,9 @@ msec_t catalog_interval_ms(const struct catalog *c, size_t owner);
 
 /* ERR_CORRUPT, with the first damage as its text, unless everything could be read. */
 enum err catalog_check_whole(const struct catalog *c) WARN_UNUSED;
+
+/* ERR_CORRUPT if the run has lost its notes. */
+enum err catalog_check_notes(const struct catalog *c, const struct catalog_run *r) WARN_UNUSED;
 
 bool catalog_archives(const struct catalog *c, size_t owner); /* whether it has any archived log */
 

@@ -197,6 +197,41 @@ static void runs_read(struct catalog *c)
     free(runs);
 }
 
+/*
+ * Only the first version with an archive wrote no notes. It recorded no settings either, and had neither groups nor regions. A master with
+ * that version may have succeeded a later one during an upgrade.
+ */
+static bool must_have_notes(const struct catalog *c, const struct catalog_run *r)
+{
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        for (size_t i = 0; b->damage == NULL && b->manifest.time_ms < r->run.reached_ms && i < b->manifest.count; i++) {
+            const bool is_own = i == 0 && b->histories[0] == r->history && b->settings.known && !b->settings.is_replica;
+            const bool is_newer_kind = b->settings.group_id[0] != '\0' || b->settings.generation.number != 0;
+
+            if (is_own || (is_newer_kind && catalog_descends(c, r->history, b->histories[i], &(lsn_t){0})))
+                return true;
+        }
+    for (const struct catalog_run *other = c->runs; other < c->runs + c->run_count; other++)
+        if (other->noted && other->run.reached_ms < r->run.reached_ms && other->history == r->history)
+            return true;
+    return false;
+}
+
+/* A restore can follow the masters without notes, but cannot tell which region counts. */
+static enum err notes_require(struct catalog *c)
+{
+    bool has_regions = false;
+
+    for (size_t i = 0; i < c->history_count; i++)
+        has_regions |= c->histories[i].generation.number != 0;
+    for (struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        r->lost_notes = !r->noted && must_have_notes(c, r);
+        if (has_regions)
+            TRY(catalog_check_notes(c, r));
+    }
+    return OK;
+}
+
 static enum err replacements_read(struct catalog *c)
 {
     for (size_t i = 0; i < c->run_count; i++) {
@@ -387,7 +422,7 @@ enum err catalog_read_with(struct stored r, struct catalog_options o, struct cat
         return e;
     }
     runs_read(c);
-    if (replacements_read(c) != OK && c->log_damage == NULL)
+    if (c->log_damage == NULL && (notes_require(c) != OK || replacements_read(c) != OK))
         c->log_damage = error_copy();
     if (inherited_read(c) != OK && c->log_damage == NULL)
         c->log_damage = error_copy();

@@ -71,6 +71,7 @@ def _() -> None:
         text = folder.start("pull", bucket.path, first=True).communicate(timeout=60)[1]
         equal(sorted(restored_content(folder, "--until=latest")), [b"{a}", b"{b}0", b"{b}1"])
         true("notes is older than" in text, text)
+        true("notes is missing" in (text := folder.run("verify", status=1)), text)
 
 
 @test("pull brings back the lost notes of a single server from an older copy")

@@ -339,6 +339,11 @@ def _() -> None:
         write(r, "test")
         repository.backup(r.masters()[0])
         wait_archived(r)
+    for notes in list(Path(repository.path).glob("log/*/notes")):
+        notes.rename(away := Path(temporary_folder(), "notes"))
+        true("notes is missing" in (text := repository.run("verify", status=1)), text)
+        repository.run("export", "--until=latest", "latest", temporary_folder() + "/dump.rdb", status=1)
+        away.rename(notes)
     for segment in Path(repository.path).glob(f"log/{production}-*/*.log"):
         segment.write_bytes(bytes(segment.stat().st_size))
     for options in ["--until=latest"], []:

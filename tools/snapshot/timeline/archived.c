@@ -28,6 +28,8 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
     if (run->first == run->run.reached && run->run.begun < run->run.reached) /* prune leaves the last one */
         return err_set(ERR_CORRUPT, "%s: the segments of the archived log are missing", path);
     TRY(catalog_frames(c, run, run->first, frame_count, progress));
+    if (c->log_damage == NULL) /* which may say the same */
+        TRY(catalog_check_notes(c, run));
     TRY(archive_is_replaced(c->vfs, c->log_dir, &run->run, &(bool){false}));
     return archive_has_stopped(c->vfs, c->log_dir, &run->run, &(bool){false});
 }
