@@ -1,4 +1,5 @@
 """A restore gives what was acknowledged at its moment, or says what it lacks. The masters report the same verdict."""
+import concurrent.futures
 import glob
 import os
 import re
@@ -7,10 +8,11 @@ from pathlib import Path
 from typing import Any
 
 from harness import moving
+from harness.clones import serving_master
 from harness.cluster import Cluster
 from harness.cluster_tool import tool
 from harness.group import Group, GroupNode
-from harness.in_sync import ask, field, wait_field
+from harness.in_sync import ask, field, wait_field, wait_in_sync
 from harness.pushing import folder_and_bucket
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, slot_of
 from harness.replicas import wait_caught_up
@@ -275,6 +277,26 @@ def _() -> None:
         wait_until(lambda: "archive_unchecked" in old.log_tail(100), 60, "the replica reports the outage")
         os.rename(away, repository.path)
         wait_known_as_replaced(repository)
+
+
+@test("verify waits for the successor after a handover, and warns when a crash leaves no node that archives", seconds=240)
+def _() -> None:
+    with Group() as group:
+        archive_on(repository := Repository(), master := group.master())
+        repository.backup(master)
+        archived(master)
+        wait_in_sync(master, *(others := [node for node in group.nodes if node is not master]))
+        must(master, "FAILOVER")
+        wait_until(lambda: any("stepped-down yes" in notes.read_text() for notes in Path(repository.path).glob("log/*/notes")), 60,
+                   "the old master notes the handover", 0.02)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            verified = pool.submit(repository.run, "verify")
+            true(not concurrent.futures.wait([verified], timeout=1).done, "verify waits")
+            archive_on(repository, successor := serving_master(others))
+            true("warning" not in verified.result(), verified.result())
+        successor.kill()
+        master.kill()
+        wait_until(lambda: "has not stopped cleanly" in repository.run("verify"), 60, "verify warns", 2)
 
 
 @test("the other masters record that a shard has left the archive with its crashed master, until its successor archives", seconds=240)

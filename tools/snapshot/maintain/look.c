@@ -15,6 +15,7 @@
 #include "tools/snapshot/timeline/archived.h"
 #include "tools/snapshot/timeline/lost_run.h"
 #include "tools/snapshot/timeline/owner_choice.h"
+#include "tools/snapshot/timeline/recent.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -155,7 +156,7 @@ static enum err verify_open(struct verify *v, const char *path)
 {
     TRY(repository_open(path, REPOSITORY_READ, &v->repository));
     drill.repository = v->repository;
-    return catalog_read(repository_stored(v->repository), &v->catalog);
+    return recent_read_catalog(repository_stored(v->repository), (struct catalog_options){0}, &v->catalog);
 }
 
 static void verify_close(struct verify *v)
@@ -346,6 +347,8 @@ static enum err verify_all(struct verify *v, const char *name)
         }
         if (c->log_damage == NULL && catalog_archives(c, i))
             verify_gaps(v, i);
+        if (v->findings == 0)
+            TRY(recent_warn_of_silence(c, i));
         if (restore && strcmp(name, "latest") == 0)
             verify_restore(v, name, i);
     }

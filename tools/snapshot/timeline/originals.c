@@ -58,7 +58,7 @@ enum err originals_read_catalog(struct stored r, struct catalog_options o, const
     for (bool first = true;; first = false) {
         msec_t round_ms;
 
-        TRY(catalog_read_with(r, o, out));
+        TRY(u->wanted && u->time_ms == INT64_MAX ? recent_read_catalog(r, o, out) : catalog_read_with(r, o, out));
         round_ms = awaited_round(*out, CATALOG_NONE, u);
         if (first && round_ms != 0 && round_ms <= deadline_ms)
             fprintf(stderr, MOVED_OR_COPIED ": waiting to see whether an original still archives\n");
