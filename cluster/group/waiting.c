@@ -165,9 +165,19 @@ static void explain_minority(const struct cluster *c, const struct group_report 
         explain_loss(c, out);
 }
 
+static bool is_dropped_by_master(const struct cluster *c)
+{
+    const struct node *master = membership_master(c);
+    const struct contact *k = master != NULL ? contact_of(c, master) : NULL;
+
+    return contact_leads_to(c, k, master) && (k->hello.flags & HELLO_SERVES) != 0 && !contact_is_listed_by(&k->hello, c->myself);
+}
+
 static void explain_outage(const struct cluster *c, const struct group_report *r, struct buf *out)
 {
-    if (!r->has_majority && r->standby) {
+    if (!r->has_majority && r->standby && is_dropped_by_master(c)) {
+        buf_append_format(out, "The active region %s works, but has removed this node. Stop it, or add it again.", region_active(c));
+    } else if (!r->has_majority && r->standby) {
         buf_append_format(
             out, "This standby node reaches no majority of the active region %s. If that region is gone, run cairn-cluster promote.",
             region_active(c));
