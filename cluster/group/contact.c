@@ -114,11 +114,39 @@ static uint64_t digest_of_id(const char *id)
     return hash_sum(slice_str(id)) | 1;
 }
 
-bool contact_is_listed_by(const struct hello *h, const struct node *n)
+static bool lists(const struct hello *h, uint64_t digest)
 {
     for (unsigned i = 0; i < GROUP_LIST_MAX; i++)
-        if (h->listed[i] == digest_of_id(n->id))
+        if (h->listed[i] == digest)
             return true;
+    return false;
+}
+
+bool contact_is_listed_by(const struct hello *h, const struct node *n)
+{
+    return lists(h, digest_of_id(n->id));
+}
+
+/* A node with the same list may only know more about its addresses. */
+static bool is_listed_by_most(const struct cluster *c, uint64_t digest)
+{
+    unsigned answering = 0, listing = 0;
+
+    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count; k++) {
+        const bool counts = k->state == CONTACT_ANSWERS && group_includes(c, &k->hello);
+
+        answering += counts;
+        listing += counts && k->hello.list != c->group->list && lists(&k->hello, digest);
+    }
+    return 2 * listing > answering;
+}
+
+bool contact_list_is_outdated(const struct cluster *c)
+{
+    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count; k++)
+        for (const uint64_t *digest = k->hello.listed; k->state == CONTACT_ANSWERS && digest < k->hello.listed + GROUP_LIST_MAX; digest++)
+            if (*digest != 0 && !lists(&c->group->hello, *digest) && is_listed_by_most(c, *digest))
+                return true;
     return false;
 }
 

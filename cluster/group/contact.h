@@ -43,6 +43,9 @@ bool contact_refutes_generation(const struct cluster *c, uint64_t generation);
 bool contact_has_wrong_region(const struct cluster *c, const struct contact *k);
 bool contact_is_listed_by(const struct hello *h, const struct node *n);
 
+/* Whether most nodes that answer list a node that this one does not. */
+bool contact_list_is_outdated(const struct cluster *c);
+
 /* Call this when tls-cluster changes, because the contacts keep their ports in the order of the bus header. */
 void contact_swap_ports(struct cluster *c);
 

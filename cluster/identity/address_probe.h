@@ -9,7 +9,7 @@
 void address_probe_begin(struct cluster *c); /* does nothing if there is no such address */
 void address_probe_end(struct cluster *c);
 
-/* An event of the probe's link. If a process with a better right to this node's ID has answered, this describes it. Otherwise it is NULL. */
+/* An event of the probe's link. Describes the process that has answered if it has a better right to this ID, or returns NULL. */
 const char *address_probe_on_event(struct cluster *c, const struct cluster_event *event);
 
 #endif

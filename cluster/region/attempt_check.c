@@ -266,8 +266,13 @@ static enum attempt_verdict standby_could_serve(struct cluster *c, struct attemp
                           attempt_name_node(c, p->id));
     for (size_t i = 0; i < a->activation.shard_count; i++) {
         const struct activation_shard *shard = &a->activation.shards[i];
-        const unsigned needed = (unsigned)attempt_find_peer(a, shard->master)->report.min_copies, copies = attempt_plan_copies(a, shard);
+        const struct attempt_peer *master = attempt_find_peer(a, shard->master);
+        const unsigned needed = (unsigned)master->report.min_copies, copies = attempt_plan_copies(a, shard);
 
+        if (has_flag(master, ATTEMPT_OUTDATED_LIST))
+            return object(a, ATTEMPT_RETRY,
+                          "TRYAGAIN Node %s would leave out a member that its group-nodes lacks. Name that node in cairn-cluster add",
+                          attempt_name_node(c, master->id));
         if (shard->origin != 0 && copies < needed && slot_mask_count(shard->slots) > 0)
             return object(a, ATTEMPT_REFUSE,
                           "ERR Node %s could not serve: it has sync-min-copies %u, and region %s has only %u for its shard. Add standby "

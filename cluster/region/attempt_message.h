@@ -58,6 +58,7 @@ enum attempt_flag {
     ATTEMPT_UNLISTED = 64,        /* its own group-nodes lacks it */
     ATTEMPT_DISOWNED = 128,       /* it has followed a promotion of removed nodes */
     ATTEMPT_UNSEEN_ADDRESS = 256, /* it has started at an address where the active region has not seen it */
+    ATTEMPT_OUTDATED_LIST = 512,  /* its group-nodes lacks a node that most others list, which it would leave out as the master */
 };
 
 /* What a node tells the coordinator about itself. An id that does not apply is empty. */

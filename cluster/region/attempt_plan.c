@@ -22,7 +22,11 @@ static bool is_ahead(const struct attempt_peer *a, const struct attempt_peer *b)
 
     if (order != 0)
         return order > 0;
-    return a->report.offset != b->report.offset ? a->report.offset > b->report.offset : strcmp(a->id, b->id) < 0;
+    if (a->report.offset != b->report.offset)
+        return a->report.offset > b->report.offset;
+    if (((a->report.flags ^ b->report.flags) & ATTEMPT_OUTDATED_LIST) != 0)
+        return (a->report.flags & ATTEMPT_OUTDATED_LIST) == 0;
+    return strcmp(a->id, b->id) < 0;
 }
 
 static bool is_better(const struct cluster *c, struct choice a, struct choice b)
@@ -159,7 +163,7 @@ static void warn(struct buf *out, unsigned count, const char *text)
 
 static void print_warnings(const struct attempt *a, struct buf *out)
 {
-    unsigned blocked = 0, alone = 0, damaged = 0, silent = 0;
+    unsigned blocked = 0, alone = 0, damaged = 0, outdated = 0, silent = 0;
 
     for (size_t i = 0; i < a->activation.shard_count; i++) {
         const struct activation_shard *shard = &a->activation.shards[i];
@@ -171,6 +175,7 @@ static void print_warnings(const struct attempt *a, struct buf *out)
         blocked += shard->origin != 0 && copies < r->min_copies;
         alone += copies == 1;
         damaged += (r->flags & ATTEMPT_DAMAGED) != 0;
+        outdated += (r->flags & ATTEMPT_OUTDATED_LIST) != 0;
     }
     for (size_t i = 0; i < a->peer_count; i++)
         silent += a->peers[i].is_standby && !a->peers[i].is_member;
@@ -179,6 +184,7 @@ static void print_warnings(const struct attempt *a, struct buf *out)
         buf_append_str(out, "These nodes may be clones of the standby, whose promotion stops production when they reach it.");
     warn(out, blocked, "Shards that will not serve until you add a replica or lower sync-min-copies");
     warn(out, damaged, "Shards whose only copy is damaged");
+    warn(out, outdated, "New masters whose group-nodes lacks a member, which stays out until you run cairn-cluster add");
     warn(out, alone, "Shards that will have no replica to fail over to");
     warn(out, silent, "Standby nodes that do not answer, and whose data is not considered");
     buf_append_str(out, "\r\n");

@@ -104,6 +104,7 @@ static uint64_t own_flags(const struct cluster *c)
            (c->yielded ? ATTEMPT_YIELDED : 0) | (cluster_is_damaged(c) ? ATTEMPT_DAMAGED : 0) | (c->ok ? ATTEMPT_CLUSTER_OK : 0) |
            (holder_verdict(c)->wait == RELEASE_PREPARED ? ATTEMPT_SWITCHES_COPY : 0) |
            (cluster_is_group(c) && !contact_is_listed(c, c->myself) ? ATTEMPT_UNLISTED : 0) |
+           (cluster_is_group(c) && contact_list_is_outdated(c) ? ATTEMPT_OUTDATED_LIST : 0) |
            (region_is_disowned(c) ? ATTEMPT_DISOWNED : 0) | (c->identity->has_unseen_address ? ATTEMPT_UNSEEN_ADDRESS : 0);
 }
 

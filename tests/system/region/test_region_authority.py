@@ -10,7 +10,7 @@ from redis.cluster import ClusterNode, RedisCluster
 
 from harness.clones import snapshot_of
 from harness.cluster_tool import tool
-from harness.in_sync import PATIENT_MS, ask, wait_field
+from harness.in_sync import PATIENT_MS, ask, field, wait_field
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, start_with_files_from_before_standby
 from harness.restore_verdicts import write
 from harness.runner import equal, test, true
@@ -236,6 +236,28 @@ def lone_survivor() -> None:
                 tool("replace", master.address, old, new.start().address)
             wait_until(lambda: "region_adoption" not in survivor.state(), 60, "its adoption is final")
             true(not str(ask(survivor, "GET", "key")).startswith("-CLUSTERDOWN"), "it serves")
+
+
+@test("a switchover chooses no master whose group-nodes lacks a member, and a replaced node advises no promotion", seconds=240)
+def outdated_list() -> None:
+    with RegionGroup() as r:
+        r.wait_caught_up()
+        stale, other, replaced = sorted(r.west, key=lambda node: node.state()["node_id"])  # the smallest ID wins a tie
+        r.kill([stale, replaced])
+        new = r.new_node("west", group_bootstrap="no")
+        new.options["group_nodes"] = [f"{node.region}/{node.address}" for node in r.nodes]
+        tool("replace", r.east[0].address, replaced.address, new.start().address)
+        r.start([stale])
+        for node in stale, other, new:
+            wait_field(node, "master_link_status", "up")
+        r.switchover()
+        true(field(stale, "role") == "slave", "another node is the master")
+        wait_until(lambda: field(new, "sync_is_member") == "1", 60, "the new node is in sync")
+        r.switchover()
+        for node in stale, other, new:
+            node.kill()
+        r.start([replaced])
+        wait_until(lambda: "has removed this node" in replaced.state()["group_waiting_for"], 60, "the replaced node names the cause")
 
 
 @test("the only survivor of the old region can be promoted by force if the promoted region is lost too", seconds=240)
