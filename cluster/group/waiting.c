@@ -170,14 +170,13 @@ static bool is_dropped_by_master(const struct cluster *c)
     const struct node *master = membership_master(c);
     const struct contact *k = master != NULL ? contact_of(c, master) : NULL;
 
-    return contact_leads_to(c, k, master) && (k->hello.flags & HELLO_SERVES) != 0 && !contact_is_listed_by(&k->hello, c->myself);
+    return k != NULL && contact_leads_to(c, k, master) && (k->hello.flags & HELLO_SERVES) != 0 &&
+           !contact_is_listed_by(&k->hello, c->myself);
 }
 
 static void explain_outage(const struct cluster *c, const struct group_report *r, struct buf *out)
 {
-    if (!r->has_majority && r->standby && is_dropped_by_master(c)) {
-        buf_append_format(out, "The active region %s works, but has removed this node. Stop it, or add it again.", region_active(c));
-    } else if (!r->has_majority && r->standby) {
+    if (!r->has_majority && r->standby) {
         buf_append_format(
             out, "This standby node reaches no majority of the active region %s. If that region is gone, run cairn-cluster promote.",
             region_active(c));
@@ -274,6 +273,12 @@ static void explain_group(const struct cluster *c, struct buf *out)
         buf_append_str(out, "This node is not in group-nodes, and has been removed from the group. It can be stopped.");
         return;
     }
+    group_report(c, &r);
+    if (r.standby && !r.has_majority && !region_is_disowned(c) && is_dropped_by_master(c)) {
+        buf_append_format(out, "The active region %s works, but does not list this node. Stop it, or name it in cairn-cluster add.",
+                          region_active(c));
+        return;
+    }
     if (c->region->adoption != ADOPTION_FINAL) {
         buf_append_str(out, region_adoption_text(c->region->adoption));
         return;
@@ -284,7 +289,6 @@ static void explain_group(const struct cluster *c, struct buf *out)
                        "them. To go on without them, stop them and run cairn-cluster remove --region.");
         return;
     }
-    group_report(c, &r);
     explain_outage(c, &r, out);
     if (r.standby_is_unlisted)
         buf_append_str(&mistake,

@@ -257,7 +257,7 @@ def outdated_list() -> None:
         for node in stale, other, new:
             node.kill()
         r.start([replaced])
-        wait_until(lambda: "has removed this node" in replaced.state()["group_waiting_for"], 60, "the replaced node names the cause")
+        wait_until(lambda: "does not list this node" in replaced.state()["group_waiting_for"], 60, "the replaced node names the cause")
 
 
 @test("the only survivor of the old region can be promoted by force if the promoted region is lost too", seconds=240)
