@@ -197,14 +197,6 @@ bool catalog_began_with_slots(const struct catalog_run *r)
     return r->notes.changes.count > 0 && r->notes.changes.all[0].time_ms <= r->notes.started_ms + PROMOTION_MS_MAX;
 }
 
-enum err catalog_check_notes(const struct catalog *c, const struct catalog_run *r)
-{
-    char path[VFS_PATH_MAX];
-
-    archive_path(&r->run, c->log_dir, path);
-    return r->lost_notes ? err_set(ERR_CORRUPT, "%s/" ARCHIVE_NOTES_FILE " is missing", path) : OK;
-}
-
 bool catalog_is_end(const struct catalog *c, size_t history)
 {
     for (size_t i = 0; i < c->history_count; i++)

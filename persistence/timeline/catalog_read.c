@@ -217,6 +217,14 @@ static bool must_have_notes(const struct catalog *c, const struct catalog_run *r
     return false;
 }
 
+enum err catalog_check_notes(const struct catalog *c, const struct catalog_run *r)
+{
+    char path[VFS_PATH_MAX];
+
+    archive_path(&r->run, c->log_dir, path);
+    return r->lost_notes ? err_set(ERR_CORRUPT, "%s/" ARCHIVE_NOTES_FILE " is missing", path) : OK;
+}
+
 /* A restore can follow the masters without notes, but cannot tell which region counts. */
 static enum err notes_require(struct catalog *c)
 {
