@@ -124,8 +124,9 @@ void check_health(struct inspection *in, const struct inspected *n)
     static const struct advice copy = {FINDING_CRITICAL, "See \"A clone\" in docs/clones.md."};
     static const struct advice old = {
         FINDING_CRITICAL,
-        "Start the other nodes of its shard. If a replica has the later writes and does not take "
-        "over, promote it. If none has them, restore a backup or accept the loss. See \"A rollback\" in docs/clones.md."};
+        "Start the other nodes of its shard. If a replica has the later writes and does not take over, promote it, which needs "
+        "`SYNCSET RESET` on that replica if it had left the in-sync set. If none has them, restore a backup or accept the loss. See "
+        "\"A rollback\" in docs/clones.md."};
     static const struct advice waiting = {FINDING_CRITICAL,
                                           "Start or repair the replica that the master's log names, so that it can take "
                                           "over. See \"A master that waits for its replica\" in docs/clones.md."};

@@ -453,3 +453,24 @@ def promoted_while_checking() -> None:
         wait_field(master.start(), "master_link_status", "up")
         equal(ask(serving_master([replica]), "EXISTS", "given-up"), "0")
         true("Asking replica" not in replica.log_tail(1000), "the new master has not tried to hand over")
+
+
+@test("a replica that stopped before its master was rolled back waits for SYNCSET RESET, and then keeps the later writes")
+def dropped_replica() -> None:
+    with shard(3, True) as (master, replica, other):
+        must(master, "CONFIG", "SET", "sync-replica-timeout", 200)
+        snapshot = snapshot_of(master)
+        must(master, "SET", "key", "later")
+        wait_position_saved(replica, master)
+        for node, members in (other, 2), (replica, 1):
+            equal(node.stop(), 0)
+            wait_field(master, "sync_members", members)
+        roll_back(master, snapshot)
+        for node in replica, other, master:
+            node.start()
+        wait_field(master, "node_identity", "rolled_back")
+        true("`SYNCSET RESET` on that replica" in (text := tool("check", replica.address, status=1)), text)
+        equal(master.stop(), 0)
+        must(replica, "SYNCSET", "RESET")
+        wait_in_sync(replica, other, master.start())
+        equal(ask(replica, "GET", "key"), "later")
