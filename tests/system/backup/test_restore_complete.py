@@ -297,6 +297,7 @@ def _() -> None:
         successor.kill()
         master.kill()
         wait_until(lambda: "has not stopped cleanly" in repository.run("verify"), 60, "verify warns", 2)
+    true("has not stopped cleanly" in (text := repository.run("export", "--until=latest", "latest", temporary_folder() + "/d.rdb")), text)
 
 
 @test("the other masters record that a shard has left the archive with its crashed master, until its successor archives", seconds=240)

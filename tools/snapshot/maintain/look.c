@@ -347,8 +347,7 @@ static enum err verify_all(struct verify *v, const char *name)
         }
         if (c->log_damage == NULL && catalog_archives(c, i))
             verify_gaps(v, i);
-        if (v->findings == 0)
-            TRY(recent_warn_of_silence(c, i));
+        recent_warn_of_silence(c, i);
         if (restore && strcmp(name, "latest") == 0)
             verify_restore(v, name, i);
     }

@@ -396,6 +396,8 @@ static enum err handover_check(const struct planning *p)
 
     (void)verdict_at(p->judge, &q, &v);
     sources_free(&v.sources);
+    if (!p->o->is_inspection)
+        recent_warn_of_silence(p->c, p->owner);
     if (v.lacks.first != LACK_HANDOVER)
         return OK;
     e = err_set(ERR_INVALID, "%s", v.lacks.reason);

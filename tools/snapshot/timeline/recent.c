@@ -166,7 +166,7 @@ enum err recent_read_catalog(struct stored r, struct catalog_options o, struct c
     }
 }
 
-enum err recent_warn_of_silence(const struct catalog *c, size_t owner)
+void recent_warn_of_silence(const struct catalog *c, size_t owner)
 {
     char time[TIMESTAMP_TEXT_MAX];
 
@@ -177,14 +177,12 @@ enum err recent_warn_of_silence(const struct catalog *c, size_t owner)
         if (h->owner != owner || !is_present_end(c, i) || h->last_run->notes.stepped_down || h->last_run->replaced ||
             recent_round_of(h) != 0)
             continue;
-        TRY(archive_has_stopped(c->vfs, c->log_dir, &h->last_run->run, &has_stopped));
-        if (!has_stopped)
+        if (archive_has_stopped(c->vfs, c->log_dir, &h->last_run->run, &has_stopped) != OK || !has_stopped) /* verify reports damage */
             fprintf(stderr,
                     "warning: a master of %s has not archived here since %s UTC, and has not stopped cleanly. If it or a successor is "
                     "running, later writes cannot be restored from this repository\n",
                     c->owners[owner].id, timestamp_format(h->last_run->run.reached_ms, time));
     }
-    return OK;
 }
 
 msec_t recent_next_round(const struct catalog *c, size_t owner, msec_t time_ms)

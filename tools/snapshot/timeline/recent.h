@@ -23,7 +23,7 @@ void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct 
 enum err recent_read_catalog(struct stored r, struct catalog_options o, struct catalog **out) WARN_UNUSED;
 
 /* Prints a warning for each of an owner's archives that is overdue although its master has neither stopped cleanly nor handed over. */
-enum err recent_warn_of_silence(const struct catalog *c, size_t owner) WARN_UNUSED;
+void recent_warn_of_silence(const struct catalog *c, size_t owner);
 
 /* When the master of a history should archive next; 0: it has never archived, has stepped down, or is overdue. */
 enum { RECENT_OVERDUE_MS = 15000 };
