@@ -235,7 +235,7 @@ class RegionCluster(Regions):
                 self.replicate(node, masters[i % self.shards])
         ids = {node.id for node in self.nodes}
         for node in self.nodes:     # as cairn-cluster does, because a test may kill the nodes that would introduce the others
-            saved = Path(node.folder, "nodes.conf")
+            saved = Path(node.folder, node.options.get("cluster_config_file", "nodes.conf"))
             wait_until(lambda: ids <= set(re.findall(r"(?m)^\w+", saved.read_text())), 60, f"{node.address} has saved all nodes")
 
     def replicate(self, node: RegionNode, master: RegionNode) -> None:
