@@ -192,8 +192,8 @@ static void check_repository(struct trial *t, bool recovered)
     if (recovered) {
         require(t, t->catalog->owners[t->owner].newest == &t->catalog->backups[t->catalog->backup_count - 1], "a backup has not helped",
                 last_ms, "it is not the latest");
-        require(t, is_listed(&ranges, last_ms) && ranges_check_present(t->catalog, t->owner) == OK, "a backup has not helped",
-                last_ms, "the gap stays");
+        require(t, is_listed(&ranges, last_ms) && ranges_check_present(t->catalog, t->owner) == OK, "a backup has not helped", last_ms,
+                "the gap stays");
     }
     ranges_free(&ranges);
     judge_free(judge);
