@@ -41,6 +41,14 @@ static const char *refuse_leaving(const struct cluster *c)
     return NULL;
 }
 
+/* A master stays marked as failed for a while after its return, and a new replica would replace it although it is serving. */
+static const char *refuse_replicating(const struct cluster *c, const struct node *master)
+{
+    if (master != NULL && master == c->myself->master)
+        return NULL;
+    return master != NULL && node_is(master, NODE_FAIL) ? "the new master is still marked as failed" : refuse_leaving(c);
+}
+
 static const char *refuse_forgetting(const struct cluster *c, const struct node *n)
 {
     if (n == NULL)
@@ -91,7 +99,7 @@ const char *guard_refusal(const struct cluster *c, const struct guard *guard, co
     case CLUSTER_CMD_ADDSLOTSRANGE:
         return refuse_slots(c);
     case CLUSTER_CMD_REPLICATE:
-        return named != NULL && named == c->myself->master ? NULL : refuse_leaving(c);
+        return refuse_replicating(c, named);
     case CLUSTER_CMD_RESET:
         return refuse_leaving(c);
     case CLUSTER_CMD_FORGET:

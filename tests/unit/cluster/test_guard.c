@@ -82,6 +82,19 @@ START_TEST(guard__forgets_neither_a_master_with_slots_nor_the_replica_of_a_faile
 }
 END_TEST
 
+START_TEST(guard__gives_no_replica_to_a_master_that_is_marked_as_failed)
+{
+    struct shard s;
+
+    scene_open_shard(&s);
+    scene_copy(&s);
+    ck_assert_str_eq(verdict(&s.l, CLUSTER_CMD_REPLICATE, s.b->id), "safe");
+    lab_say_fail(&s.l, s.a, s.b);
+    ck_assert_str_eq(verdict(&s.l, CLUSTER_CMD_REPLICATE, s.b->id), "the new master is still marked as failed");
+    lab_close(&s.l);
+}
+END_TEST
+
 enum { MASTER_FAILS, LINK_BREAKS, FAILOVER_BEGINS, HAS_TAKEN_OVER, CHANGES };
 
 START_TEST(guard__a_replica_keeps_its_data_when_the_shard_may_need_it)
@@ -114,6 +127,7 @@ int main(void)
     tcase_add_test(tests, guard__a_node_that_is_meeting_a_cluster_meets_no_second_one);
     tcase_add_test(tests, guard__a_master_with_slots_neither_leaves_nor_meets_another_cluster);
     tcase_add_test(tests, guard__forgets_neither_a_master_with_slots_nor_the_replica_of_a_failed_one);
+    tcase_add_test(tests, guard__gives_no_replica_to_a_master_that_is_marked_as_failed);
     tcase_add_loop_test(tests, guard__a_replica_keeps_its_data_when_the_shard_may_need_it, 0, CHANGES);
     return suite_run("guard", tests);
 }
