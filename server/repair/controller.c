@@ -7,6 +7,7 @@
  *     each other: the data is protected by the guards of the nodes that carry out a step.
  * (3) It holds no connection while there is nothing to do.
  * (4) It never calls a node of a standby region.
+ * (5) Gossip does not introduce nodes that are gone, so the master in charge may not know one. It then plans with another member's list.
  */
 #include "server/repair/controller.h"
 
@@ -236,20 +237,61 @@ static bool was_last_copy(const struct census *c, size_t node)
     return true;
 }
 
-static enum err advance(struct controller *c, struct census *census)
+static enum err follow(struct controller *c, const struct census *census, const struct plan_step *step)
 {
+    if (plan_step_is_action(step))
+        return take_step(c, census, step);
+    if (step->kind != PLAN_DONE)
+        return err_set(step->kind == PLAN_WAIT && !was_last_copy(census, step->node) ? ERR_AGAIN : ERR_INVALID, "%s", step->text);
+    rest(c, census);
+    return OK;
+}
+
+static enum err take_census(struct controller *c, const struct net_endpoint *seed, struct census **out)
+{
+    TRY(census_take(&c->admin, &(struct census_options){.seeds = seed, .seed_count = 1, .slot_bytes = true, .active_only = true}, out));
+    judge_by_names(*out);
+    return OK;
+}
+
+/* The member that knows most nodes, which is the seed unless another one knows more. */
+static const struct census_node *best_informed(const struct census *c)
+{
+    const struct census_node *best = &c->nodes[c->seed];
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        if (info_text_number(census_info(n), "cluster_known_nodes") > info_text_number(census_info(best), "cluster_known_nodes"))
+            best = n;
+    return best;
+}
+
+/* Rule 5. Such a list may be out of date in other ways, so it counts only for steps about nodes that do not answer. */
+static enum err forget_unknown_nodes(struct controller *c, const struct census_node *member)
+{
+    struct census *census;
     struct plan_step step;
     enum err e = OK;
 
-    TRY(check_census(census));
-    judge_by_names(census);
+    TRY(take_census(c, &member->endpoint, &census));
     plan(c, &census->inventory, &step);
-    if (plan_step_is_action(&step))
-        e = take_step(c, census, &step);
-    else if (step.kind == PLAN_DONE)
-        rest(c, census);
+    if (step.node != INVENTORY_NONE && !census->nodes[step.node].answered)
+        e = follow(c, census, &step);
     else
-        e = err_set(step.kind == PLAN_WAIT && !was_last_copy(census, step.node) ? ERR_AGAIN : ERR_INVALID, "%s", step.text);
+        rest(c, census);
+    plan_step_fini(&step);
+    census_free(census);
+    return e;
+}
+
+static enum err advance(struct controller *c, const struct census *census)
+{
+    const struct census_node *informed = best_informed(census);
+    struct plan_step step;
+    enum err e;
+
+    TRY(check_census(census));
+    plan(c, &census->inventory, &step);
+    e = step.kind == PLAN_DONE && informed != &census->nodes[census->seed] ? forget_unknown_nodes(c, informed) : follow(c, census, &step);
     plan_step_fini(&step);
     return e;
 }
@@ -264,15 +306,13 @@ static enum err check_user(const struct controller *c)
 
 static void run_round(struct controller *c)
 {
-    struct census_options options = {.seed_count = 1, .slot_bytes = true, .active_only = true};
     struct census *census = NULL;
     enum err e;
 
     connect_as_administrator(c);
-    options.seeds = &c->connections->self;
     e = check_user(c);
     if (e == OK)
-        e = census_take(&c->admin, &options, &census);
+        e = take_census(c, &c->connections->self, &census);
     if (e == OK)
         e = advance(c, census);
     if (e != OK && e != ERR_CLOSED) {

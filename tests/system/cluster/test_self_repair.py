@@ -172,6 +172,28 @@ def _() -> None:
         expect_keys(nodes, 2)
 
 
+@test("a master in charge forgets a wiped node that only the older members know", seconds=300)
+def _() -> None:
+    with pods(cluster_repair="yes") as p:
+        nodes = [p.add() for _ in range(6)]
+        p.publish(nodes)
+        found(nodes, 3)
+        newcomer, = replicas_of(master := in_charge(nodes), nodes)
+        wiped_id, rest = id_of(newcomer), without(nodes, newcomer)
+        configure(rest, "cluster-repair", "no")
+        lose_volume(newcomer)
+        newcomer.options["cluster_seeds"] = ""
+        newcomer.start()
+        expect(rest, lambda: all("noaddr" in rows_of(node)[wiped_id][2] for node in rest), "the wiped node has lost its address")
+        must(newcomer, "CLUSTER", "MEET", master.host, master.port)
+        expect([newcomer], lambda: set(map(id_of, nodes)) == set(rows_of(newcomer)), "it knows the nodes that are running")
+        must(newcomer, "CLUSTER", "REPLICATE", id_of(master))
+        expect([newcomer], lambda: newcomer.info("replication")["master_link_status"] == "up", "it has a copy")
+        must(newcomer, "CLUSTER", "FAILOVER")
+        expect_shards(nodes, 2, 2, 2)
+        expect_keys(nodes, 2)
+
+
 def replace_across_partition(net: Network, shards: int, copies: int, **options: str) -> list[Server]:
     """The node in charge is cut off, with a spare unless both are its witnesses. They are forgotten, and return as new spares."""
     cairn_only()
