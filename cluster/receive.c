@@ -495,6 +495,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     if (is_ping_like(in.h.type))
         codec_read_extensions(bytes, &in.ext);
     in.identity = identity_note_read(in.ext.identity);
+    in.identity.leaps = in.ext.leaps;
     if (admission_takes_probe(c, l, &in.h, &in.identity) || (cluster_is_group(c) && group_takes_message(c, l, &in.h, in.ext.hello)))
         return;
     if (in.h.master[0] == '\0')
@@ -502,8 +503,8 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     note_capabilities(l, &in);
     if (in.sender != NULL && admission_takes_message(c, l, in.sender, &in.h, &in.identity))
         return;
-    if (in.sender == NULL)
-        admission_on_stranger(c, l, &in.h, &in.identity);
+    if (in.sender == NULL && admission_takes_stranger(c, l, &in.h, &in.identity, bytes))
+        return;
     if (!region_accepts(c, &in.h)) {
         receive_other_generation(c, l, &in);
         offer_activation(c, &in);

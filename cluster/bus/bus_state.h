@@ -22,6 +22,7 @@ struct link_identity {
     bool is_capable;                /* it has shown CODEC_FEATURE_IDENTITY */
     char node[CLUSTER_ID_SIZE + 1]; /* the known node that it claims to be, or "" */
     uint64_t run;                   /* 0: it has sent no note on this link */
+    uint64_t remembered_version;    /* of this node, in its last note on this link */
     enum identity_verdict verdict;  /* on its last message */
     bool has_sent_records;          /* see witness_recovery.h */
 };

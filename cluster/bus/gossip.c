@@ -178,7 +178,25 @@ static void learn_node(struct cluster *c, struct node *sender, const struct code
     node_set_address(c, n, g->ip, g->port, g->second_port, g->bus_port);
     n->joined = c->bus->last_joined = c->now;
     n->was_met = !node_has(sender, CODEC_FEATURE_IDENTITY);
+    n->identity.is_hearsay = true;
     action_log(c, LOG_VERBOSE, "Node %.40s (%s:%u) learnt from gossip of %.40s", n->id, n->ip, n->port, sender->id);
+}
+
+bool gossip_names_twin(const struct cluster *c, const struct codec_header *h, struct slice message)
+{
+    for (unsigned i = 0; i < h->count; i++) {
+        struct codec_gossip g;
+        const struct node *n;
+
+        if (!codec_read_gossip(message, i, &g) || g.ping_sent_s != 0 || g.ip[0] == '\0' ||
+            (g.flags & (NODE_NOADDR | NODE_FAIL | NODE_PFAIL)) != 0)
+            continue;
+        n = node_find(c, g.id);
+        if (n != NULL && n->out != NULL && n->out->pongs > 0 && !node_is(n, NODE_FAIL | NODE_PFAIL) &&
+            !node_address_is(c, n, g.ip, g.port, g.bus_port))
+            return true;
+    }
+    return false;
 }
 
 void gossip_read(struct cluster *c, struct node *sender, const struct codec_header *h, struct slice message)

@@ -1,5 +1,5 @@
 /*
- * admission.c - one process for each node ID (rules 1 to 3).
+ * admission.c - one process for each node ID (rules 1 to 3, and 11 to 13).
  *
  * (1) A process that is not admitted changes nothing here: no address, claim, vote, record or lease.
  * (2) A process is called a duplicate only after the admitted one has repeated its run, which proves that both were running at once.
@@ -7,6 +7,7 @@
  */
 #include "cluster/identity/admission.h"
 
+#include "cluster/bus/gossip.h"
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
@@ -102,11 +103,43 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
     return has_flag(note, IDENTITY_CONFIRMED) || contradicts_map(c, n, h);
 }
 
-/* Rule 11. If this node has really gone back in time, the process at the listed address says so when this node dials it. */
-static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct identity_note *note)
+static bool knows_later_state(const struct cluster *c, const struct identity_note *note)
+{
+    return note->addressee == identity_note_addressee(c->myself->id) && self_check_is_contradicted(c, note);
+}
+
+static bool remembers_foreign_start(const struct cluster *c, const struct identity_note *note)
+{
+    return note->addressee == identity_note_addressee(c->myself->id) && version_leaps_is_foreign(c, note->remembered.version) &&
+           !identity_has_bug(c, IDENTITY_BUG_OWN_STARTS_IGNORED);
+}
+
+/* Whether the process has gone on from a copy of its node's directory. A mere snapshot is behind in everything that it knows. */
+static bool has_diverged(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
+{
+    if (identity_has_bug(c, IDENTITY_BUG_PEER_STARTS_IGNORED))
+        return false;
+    if (watermark_is_behind(&note->own, &n->identity.highest))
+        return knows_later_state(c, note) || h->current_epoch > c->current_epoch;
+    return version_leaps_skip(note->leaps, &n->identity.highest);
+}
+
+/* Every clone has made a leap. A node of another generation must be heard, or both regions could stay active. */
+static bool is_unverifiable(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
+{
+    if (h->generation != c->generation || identity_has_bug(c, IDENTITY_BUG_UNVERIFIED_TRUSTED))
+        return false;
+    if (n->identity.highest.version == 0)
+        return n->identity.is_hearsay && note->leaps.size > 0;
+    return version_leaps_begin_after(note->leaps, &n->identity.highest);
+}
+
+/* Rule 11. If either node has really gone back in time, the process at the listed address says so when this node dials it. */
+static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
+                                   const struct identity_note *note)
 {
     return cluster_is_group(c) && link_is_inbound(l) && !identity_was_dialled(n, note->run) &&
-           note->addressee == identity_note_addressee(c->myself->id) && self_check_is_contradicted(c, note);
+           (knows_later_state(c, note) || has_diverged(c, n, h, note) || is_unverifiable(c, n, h, note));
 }
 
 /* Rule 12. A process without a note might hide the evidence, and the refusal makes it send one. */
@@ -116,8 +149,8 @@ static bool may_be_of_cloned_cluster(const struct cluster *c, const struct node 
     if (cluster_is_group(c) || has_same_address(c, n, l, h) || (l->identity.run != 0 && l->identity.run == n->identity.note.run))
         return false;
     if (note->run == 0)
-        return l->identity.is_capable && n->identity.highest.version != 0;
-    return note->addressee == identity_note_addressee(c->myself->id) && version_leaps_is_foreign(c, note->remembered.version);
+        return l->identity.is_capable && (n->identity.highest.version != 0 || n->identity.is_hearsay);
+    return remembers_foreign_start(c, note) || has_diverged(c, n, h, note) || is_unverifiable(c, n, h, note);
 }
 
 static enum identity_verdict judge(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
@@ -125,7 +158,7 @@ static enum identity_verdict judge(const struct cluster *c, const struct node *n
 {
     const struct identity_note *admitted = &n->identity.note;
 
-    if (may_be_of_cloned_group(c, n, l, note) || may_be_of_cloned_cluster(c, n, l, h, note))
+    if (may_be_of_cloned_group(c, n, l, h, note) || may_be_of_cloned_cluster(c, n, l, h, note))
         return IDENTITY_UNDECIDED;
     /* This node's own map may have been too old to show the contradiction when it admitted the process. */
     if (l->identity.run != 0 && l->identity.run == admitted->run)
@@ -185,6 +218,7 @@ static void admit(struct cluster *c, struct node *n, const struct identity_note 
     }
     if (is_new || has_flag(note, IDENTITY_CONFIRMED) || !has_flag(&k->note, IDENTITY_CONFIRMED)) /* the two links are not in step */
         k->note = *note;
+    k->note.leaps = (struct slice){0};
     if (k->rival == note->run)
         k->rival = 0;
 }
@@ -217,6 +251,8 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
     memcpy(l->identity.node, sender->id, sizeof l->identity.node);
     if (note->run != 0)
         l->identity.run = note->run;
+    if (note->addressee == identity_note_addressee(c->myself->id))
+        l->identity.remembered_version = note->remembered.version;
     if (l->identity.is_capable) /* even if it is refused now, the next link to it begins with a note */
         sender->features |= CODEC_FEATURE_IDENTITY;
     l->identity.verdict = judge(c, sender, l, h, note);
@@ -236,13 +272,41 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
 }
 
 /* A node that was rolled back to before it met the sender meets it again. */
-void admission_on_stranger(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note)
+static void meet_again(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note)
 {
-    if (h->type != CODEC_PING || !link_is_inbound(l) || cluster_features(c) == 0 || !is_about_me(c, note) || c->is_confirmed)
+    if (h->type != CODEC_PING || !is_about_me(c, note) || c->is_confirmed || remembers_foreign_start(c, note))
         return;
     self_check_compare(c, h->sender, note);
     if (c->identity->is_rolled_back && !handshake_forgotten(c, h->sender) && !removal_has(c, h->sender))
         handshake_with_sender(c, l, h);
+}
+
+/* Rule 13. Another region may reach the same nodes at other addresses. */
+static bool is_of_cloned_cluster(const struct cluster *c, const struct codec_header *h, const struct identity_note *note,
+                                 struct slice message)
+{
+    if (h->type != CODEC_PONG || (h->features & CODEC_FEATURE_IDENTITY) == 0 || identity_has_bug(c, IDENTITY_BUG_STRANGER_TRUSTED))
+        return false;
+    return remembers_foreign_start(c, note) || (strcmp(h->region, c->myself->region) == 0 && gossip_names_twin(c, h, message));
+}
+
+bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
+                              struct slice message)
+{
+    struct node *met = l->node;
+
+    if (cluster_features(c) == 0)
+        return false;
+    if (link_is_inbound(l)) {
+        meet_again(c, l, h, note);
+        return false;
+    }
+    if (!node_is(met, NODE_HANDSHAKE) || node_find(c, h->sender) != NULL || !is_of_cloned_cluster(c, h, note, message))
+        return false;
+    action_log(c, LOG_WARNING, "Ignoring the unknown node %s at %s:%u, because it belongs to a clone of this cluster", h->sender, met->ip,
+               h->port);
+    handshake_remove_node(c, met);
+    return true;
 }
 
 bool admission_takes_probe(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note)
@@ -296,7 +360,7 @@ unsigned admission_write(const struct cluster *c, const struct link *l, struct b
     if (to != NULL)
         address_note(c, to, &note);
     identity_note_write(&note, message);
-    return 1;
+    return 1 + version_leaps_write(c, l->identity.remembered_version, message);
 }
 
 struct node *admission_uninformed_witness(struct cluster *c)

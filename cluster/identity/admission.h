@@ -16,10 +16,14 @@ bool admission_takes_probe(struct cluster *c, const struct link *l, const struct
 bool admission_takes_message(struct cluster *c, struct link *l, struct node *sender, const struct codec_header *h,
                              const struct identity_note *note);
 
-/* Looks at a message from an unknown node, which may know a later state of this one. */
-void admission_on_stranger(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note);
+/*
+ * Looks at a message from an unknown node, which may know a later state of this one. If it returns true, the sender belongs to a clone of
+ * this cluster, and the link has been closed.
+ */
+bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
+                              struct slice message);
 
-/* Appends this node's note to a PING, PONG or MEET if the peer reads it. Returns the number of extensions written. */
+/* Appends this node's note and leaps to a PING, PONG or MEET if the peer reads it. Returns the number of extensions written. */
 unsigned admission_write(const struct cluster *c, const struct link *l, struct buf *message);
 
 /*

@@ -10,10 +10,14 @@ struct cluster;
 
 /* Faults that the simulator must find. Never set elsewhere. */
 enum {
-    IDENTITY_BUG_RIVAL_ADMITTED = 1 << 0,    /* peers listen to any process that has a node's ID */
-    IDENTITY_BUG_WATERMARK_IGNORED = 1 << 1, /* a node does not compare its directory with what its peers remember */
-    IDENTITY_BUG_REPLICA_IGNORED = 1 << 2,   /* a master resumes although a replica has more of its log */
-    IDENTITY_BUG_GAP_IGNORED = 1 << 3,       /* a synchronous master does so after the handover has failed */
+    IDENTITY_BUG_RIVAL_ADMITTED = 1 << 0,      /* peers listen to any process that has a node's ID */
+    IDENTITY_BUG_WATERMARK_IGNORED = 1 << 1,   /* a node does not compare its directory with what its peers remember */
+    IDENTITY_BUG_REPLICA_IGNORED = 1 << 2,     /* a master resumes although a replica has more of its log */
+    IDENTITY_BUG_GAP_IGNORED = 1 << 3,         /* a synchronous master does so after the handover has failed */
+    IDENTITY_BUG_OWN_STARTS_IGNORED = 1 << 4,  /* a moved process may remember a start that this node never made */
+    IDENTITY_BUG_PEER_STARTS_IGNORED = 1 << 5, /* it may have skipped the state that this node remembers of it */
+    IDENTITY_BUG_UNVERIFIED_TRUSTED = 1 << 6,  /* it is admitted if this node remembers too little to tell */
+    IDENTITY_BUG_STRANGER_TRUSTED = 1 << 7,    /* a MEET with an unknown node of a cloned cluster succeeds */
 };
 
 enum identity_status {

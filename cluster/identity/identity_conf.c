@@ -2,7 +2,7 @@
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
  *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [unseenAddress 1] [gapHistory N gapStart N] [foundEnd N]
- *     [leap-FROM TO]... [ranUntil MS] [seen-ID-GENERATION-POSITION VERSION]...
+ *     [leap-VERSION-GENERATION-POSITION TO]... [ranUntil MS] [hearsay-ID 1]... [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 
@@ -11,6 +11,7 @@
 #include "cluster/model/variables.h"
 
 #define SEEN "seen-"
+#define HEARSAY "hearsay-"
 
 /* Without printf, because every vote prints the whole file. */
 static void print_number(char separator, uint64_t number, struct buf *out)
@@ -39,6 +40,9 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
     if (c->identity->keeps_found)
         buf_append_format(out, " foundEnd %llu", (unsigned long long)c->identity->found.log_position);
     version_leaps_print(c, out);
+    for (size_t i = 1; i < c->node_count; i++)
+        if (c->nodes[i]->identity.is_hearsay && c->nodes[i]->identity.highest.version == 0)
+            buf_append_format(out, " " HEARSAY "%s 1", c->nodes[i]->id);
     identity_print_watermarks(c, out);
 }
 
@@ -59,21 +63,11 @@ void identity_print_watermarks(const struct cluster *c, struct buf *out)
 
 static bool load_watermark(struct cluster *c, struct slice name, uint64_t version)
 {
-    const size_t id_at = strlen(SEEN), numbers_at = id_at + CLUSTER_ID_SIZE + 1;
-    const uint8_t *numbers, *dash;
-    uint64_t generation, position;
-    struct watermark loaded;
-    struct node *n;
+    struct node *n = slice_skip(&name, SEEN) ? node_find_slice(c, slice_take(&name, '-')) : NULL;
+    struct watermark loaded = {.version = version};
 
-    if (name.size <= numbers_at || memcmp(name.data, SEEN, id_at) != 0 || version > WATERMARK_VERSION_MAX)
+    if (n == NULL || version > WATERMARK_VERSION_MAX || !watermark_parse_log(name, &loaded))
         return false;
-    n = node_find_slice(c, slice_of(name.data + id_at, CLUSTER_ID_SIZE));
-    numbers = name.data + numbers_at;
-    dash = memchr(numbers, '-', name.size - numbers_at);
-    if (n == NULL || dash == NULL || !num_parse_u64(slice_of(numbers, (size_t)(dash - numbers)), &generation) || generation > UINT32_MAX ||
-        !num_parse_u64(slice_of(dash + 1, (size_t)(name.data + name.size - dash - 1)), &position))
-        return false;
-    loaded = (struct watermark){version, (uint32_t)generation, position};
     if (watermark_compare(&loaded, &n->identity.highest) > 0)
         n->identity.highest = loaded;
     n->extensions = n->takes_ipv4 = true; /* it runs Cairn, so the first PING can carry a note */
@@ -89,6 +83,15 @@ void identity_merge_watermarks(struct cluster *c, struct slice text)
     while (c->conf_version > WATERMARK_UNVERSIONED && variables_next(&text, &name, &value))
         if (num_parse_u64(value, &version))
             (void)(version_leaps_load_time(c, name, version) || load_watermark(c, name, version));
+}
+
+static bool load_hearsay(struct cluster *c, struct slice name)
+{
+    struct node *n = slice_skip(&name, HEARSAY) ? node_find_slice(c, name) : NULL;
+
+    if (n != NULL)
+        n->identity.is_hearsay = true;
+    return n != NULL;
 }
 
 static void load_found_end(struct identity_state *s, uint64_t position)
@@ -118,6 +121,6 @@ bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
     else if (slice_equal(name, SLICE_LITERAL("foundEnd")))
         load_found_end(c->identity, value);
     else
-        return version_leaps_load(c, name, value) || load_watermark(c, name, value);
+        return version_leaps_load(c, name, value) || load_watermark(c, name, value) || load_hearsay(c, name);
     return true;
 }

@@ -22,12 +22,6 @@ struct log_gap {
     uint64_t start;
 };
 
-enum { VERSION_LEAPS_MAX = 16 };
-
-struct version_leap {
-    uint64_t from, to;
-};
-
 struct identity_state {
     unsigned bugs;
     struct rng rng;

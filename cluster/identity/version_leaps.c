@@ -5,10 +5,15 @@
  * end between those ends, or beyond the present version. The first versions after the start of a leap prove nothing, because the node may
  * have had them before it was rolled back.
  *
+ * The same holds the other way round. A node tells its peers the leaps that they have not seen, and a peer that remembers a state inside
+ * one of them knows that the node went on elsewhere after this copy of its directory was made.
+ *
  * A node that starts has yet to make its leap, and any later version may be that of a start which a rollback has erased. But no such start
  * happened while its last process was still running, so it saves that time too.
  */
 #include "cluster/identity/version_leaps.h"
+
+#include <inttypes.h>
 
 #include "base/num.h"
 
@@ -20,7 +25,7 @@ enum { VERSIONS_PER_MS = 1 << 10, SAVES_MAX = 1 << 20 };
 /* The oldest one makes room. */
 static void remember(struct identity_state *s, struct version_leap leap)
 {
-    if (leap.from <= WATERMARK_UNVERSIONED || leap.to <= leap.from || leap.to - leap.from <= SAVES_MAX)
+    if (leap.from.version <= WATERMARK_UNVERSIONED || leap.to <= leap.from.version || leap.to - leap.from.version <= SAVES_MAX)
         return;
     if (s->leap_count == VERSION_LEAPS_MAX)
         memmove(s->leaps, s->leaps + 1, --s->leap_count * sizeof *s->leaps);
@@ -29,13 +34,14 @@ static void remember(struct identity_state *s, struct version_leap leap)
 
 void version_leaps_make(struct cluster *c)
 {
-    const uint64_t by_clock = (uint64_t)c->now * VERSIONS_PER_MS, from = c->conf_version;
+    const uint64_t by_clock = (uint64_t)c->now * VERSIONS_PER_MS;
+    const struct watermark from = {c->conf_version, c->identity->found.log_generation, c->identity->found.log_position};
 
     if (c->conf_version < c->identity->version_heard)
         c->conf_version = c->identity->version_heard;
     if (c->conf_version < by_clock)
         c->conf_version = by_clock;
-    if (!cluster_is_group(c) && !c->identity->is_rolled_back) /* a rollback has lost starts that peers may rightly remember */
+    if (!c->identity->is_rolled_back) /* a rollback has lost starts that peers may rightly remember */
         remember(c->identity, (struct version_leap){from, c->conf_version});
 }
 
@@ -44,9 +50,40 @@ bool version_leaps_is_foreign(const struct cluster *c, uint64_t version)
     const struct identity_state *s = c->identity;
 
     for (const struct version_leap *leap = s->leaps; leap < s->leaps + s->leap_count; leap++)
-        if (leap->from + SAVES_MAX < version && version < leap->to)
+        if (leap->from.version + SAVES_MAX < version && version < leap->to)
             return true;
     return version > c->conf_version + SAVES_MAX && (c->is_confirmed || version < (uint64_t)s->ran_until * VERSIONS_PER_MS);
+}
+
+unsigned version_leaps_write(const struct cluster *c, uint64_t remembered_version, struct buf *message)
+{
+    const struct identity_state *s = c->identity;
+    unsigned seen = 0;
+
+    while (seen < s->leap_count && s->leaps[seen].to <= remembered_version)
+        seen++;
+    if (seen == s->leap_count)
+        return 0;
+    identity_leaps_write(s->leaps + seen, s->leap_count - seen, message);
+    return 1;
+}
+
+bool version_leaps_skip(struct slice extension, const struct watermark *remembered)
+{
+    struct version_leap leaps[VERSION_LEAPS_MAX];
+    const unsigned count = identity_leaps_read(extension, leaps);
+
+    for (unsigned i = 0; i < count; i++)
+        if (watermark_compare(&leaps[i].from, remembered) < 0 && remembered->version < leaps[i].to)
+            return true;
+    return false;
+}
+
+bool version_leaps_begin_after(struct slice extension, const struct watermark *remembered)
+{
+    struct version_leap leaps[VERSION_LEAPS_MAX];
+
+    return identity_leaps_read(extension, leaps) == VERSION_LEAPS_MAX && remembered->version + SAVES_MAX < leaps[0].from.version;
 }
 
 void identity_print_running_time(const struct cluster *c, struct buf *out)
@@ -62,7 +99,8 @@ void version_leaps_print(const struct cluster *c, struct buf *out)
     const struct identity_state *s = c->identity;
 
     for (const struct version_leap *leap = s->leaps; leap < s->leaps + s->leap_count; leap++)
-        buf_append_format(out, " " LEAP "%llu %llu", (unsigned long long)leap->from, (unsigned long long)leap->to);
+        buf_append_format(out, " " LEAP "%" PRIu64 "-%" PRIu32 "-%" PRIu64 " %" PRIu64, leap->from.version, leap->from.log_generation,
+                          leap->from.log_position, leap->to);
     identity_print_running_time(c, out);
 }
 
@@ -75,12 +113,16 @@ bool version_leaps_load_time(struct cluster *c, struct slice name, uint64_t valu
     return true;
 }
 
+/* A leap without a position in the log says nothing about the log. */
 bool version_leaps_load(struct cluster *c, struct slice name, uint64_t value)
 {
-    uint64_t from;
+    struct watermark from = {.log_generation = UINT32_MAX, .log_position = UINT64_MAX};
 
-    if (!slice_skip(&name, LEAP) || !num_parse_u64(name, &from) || value > WATERMARK_VERSION_MAX)
+    if (!slice_skip(&name, LEAP))
         return version_leaps_load_time(c, name, value);
+    if (!num_parse_u64(slice_take(&name, '-'), &from.version) || value > WATERMARK_VERSION_MAX ||
+        (name.size > 0 && !watermark_parse_log(name, &from)))
+        return false;
     remember(c->identity, (struct version_leap){from, value});
     return true;
 }

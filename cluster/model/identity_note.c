@@ -10,13 +10,17 @@
  *              of the log (4), and position (8)          88   16 the commit: term id and position
  *
  * The fields from offset 56 on are usually zero. Trailing ones that are zero are left out.
+ *
+ * CODEC_EXT_LEAPS has 28 bytes for each leap: a watermark (20) and a version (8).
  */
 #include "cluster/model/identity_note.h"
 
+#include "base/check.h"
 #include "base/hash.h"
+#include "base/num.h"
 #include "cluster/model/codec.h"
 
-enum { SIZE_MIN = 56, SIZE_FULL = 104, WORD = 8 };
+enum { SIZE_MIN = 56, SIZE_FULL = 104, WORD = 8, LEAP_SIZE = 28 };
 
 static int compare_numbers(uint64_t a, uint64_t b)
 {
@@ -39,6 +43,17 @@ bool watermark_is_behind(const struct watermark *own, const struct watermark *re
     if (own->version == WATERMARK_UNVERSIONED)
         comparable.version = remembered->version;
     return own->version != 0 && watermark_compare(&comparable, remembered) < 0;
+}
+
+bool watermark_parse_log(struct slice text, struct watermark *out)
+{
+    uint64_t generation, position;
+
+    if (!num_parse_u64(slice_take(&text, '-'), &generation) || generation > UINT32_MAX || !num_parse_u64(text, &position))
+        return false;
+    out->log_generation = (uint32_t)generation;
+    out->log_position = position;
+    return true;
 }
 
 uint32_t identity_note_addressee(const char *node_id)
@@ -123,4 +138,28 @@ struct identity_note identity_note_read(struct slice body)
     if (note.run == 0 || note.own.version > WATERMARK_VERSION_MAX || note.remembered.version > WATERMARK_VERSION_MAX)
         return (struct identity_note){0};
     return note;
+}
+
+void identity_leaps_write(const struct version_leap *leaps, unsigned count, struct buf *message)
+{
+    uint8_t body[VERSION_LEAPS_MAX * LEAP_SIZE], *at = body;
+
+    check(count <= VERSION_LEAPS_MAX);
+    for (unsigned i = 0; i < count; i++) {
+        put_watermark(&at, &leaps[i].from);
+        put(&at, leaps[i].to, 8);
+    }
+    codec_write_extension_bytes(message, CODEC_EXT_LEAPS, slice_of(body, (size_t)(at - body)));
+}
+
+unsigned identity_leaps_read(struct slice body, struct version_leap out[VERSION_LEAPS_MAX])
+{
+    const uint8_t *at = body.data;
+    unsigned count = 0;
+
+    for (; count < VERSION_LEAPS_MAX && count < body.size / LEAP_SIZE; count++) {
+        take_watermark(&at, &out[count].from);
+        out[count].to = take(&at, 8);
+    }
+    return count;
 }

@@ -24,6 +24,14 @@ struct watermark {
     uint64_t log_position;
 };
 
+/* A confirmed start of a node: the state in which it found its directory, and the version with which it went on. */
+struct version_leap {
+    struct watermark from;
+    uint64_t to;
+};
+
+enum { VERSION_LEAPS_MAX = 16 };
+
 /* On the wire: never renumber. */
 enum identity_flag {
     IDENTITY_PROBE = 1 << 0,         /* the sender only asks who is at this address */
@@ -54,6 +62,8 @@ struct identity_note {
     uint64_t rival_echo;       /* `rival` of the receiver's last note */
     uint64_t history, log_end; /* from a replica to its master; the history is 0 unless it could take over */
     struct sync_commit commit; /* likewise: the last that a master has announced to the replica */
+
+    struct slice leaps; /* the body of CODEC_EXT_LEAPS in the same message; borrowed, and not kept with the note */
 };
 
 /* What identity/ knows about one node. */
@@ -61,6 +71,7 @@ struct identity_contact {
     struct identity_note note; /* the last one of the process that speaks for the node */
     struct watermark highest;  /* in nodes.conf */
     uint64_t rival;            /* the last process that was refused in its favour */
+    bool is_hearsay;           /* this node has learned of it by gossip; in nodes.conf until there is a watermark */
 
     msec_t answered_at;            /* its last PONG since this node's check began; 0: none */
     enum identity_verdict verdict; /* in that PONG */
@@ -73,6 +84,9 @@ int watermark_compare(const struct watermark *a, const struct watermark *b);
 /* Whether a directory in the state `own` must be an old copy of the one whose watermark a peer remembers. */
 bool watermark_is_behind(const struct watermark *own, const struct watermark *remembered);
 
+/* Sets the fields of the log from the text "GENERATION-POSITION". False if it is malformed. */
+bool watermark_parse_log(struct slice text, struct watermark *out);
+
 uint32_t identity_note_addressee(const char *node_id);
 
 /* Appends the extension to a message. */
@@ -80,5 +94,11 @@ void identity_note_write(const struct identity_note *note, struct buf *message);
 
 /* Reads outside bytes, and ignores what follows the known fields. The result is all zero if they are not a valid note. */
 struct identity_note identity_note_read(struct slice body);
+
+/* Appends the extension CODEC_EXT_LEAPS to a message. */
+void identity_leaps_write(const struct version_leap *leaps, unsigned count, struct buf *message);
+
+/* Reads outside bytes. Returns the number of leaps. */
+unsigned identity_leaps_read(struct slice body, struct version_leap out[VERSION_LEAPS_MAX]);
 
 #endif

@@ -186,6 +186,27 @@ def node_of_cloned_cluster() -> None:
             wait_field(original.start(), "master_link_status", "up")
 
 
+@test("a replica that joined after its cluster was cloned does not follow the clone of its stopped master", seconds=400)
+def late_replica_and_cloned_cluster() -> None:
+    with shard(3, False, cluster_secret="the-secret-of-production") as nodes:
+        clone, original = master_of_cloned_cluster(nodes)
+        wait_until(lambda: ask(original, "CLUSTER", "FAILOVER") and field(original, "role") == "master", 60, "it takes over", 1)
+        with Server(cluster=True, cluster_secret="the-secret-of-production") as late:
+            tool("add", original.address, late.address)
+            must(serving_master([original]), "SET", "key", "production")
+            wait_until(lambda: saved_version(late, original) > 0, 60, "it has heard its master")
+            original.kill()
+            with clone.start():
+                must(clone, "CONFIG", "SET", "cluster-secret", "the-secret-of-production")
+                must(late, "CLUSTER", "MEET", "127.0.0.1", clone.port)
+                must(clone, "CLUSTER", "MEET", "127.0.0.1", late.port)
+                wait_until(lambda: "Ignoring a process" in late.log_tail(100), 60, "the clone is refused")
+                wait_until(lambda: all("handshake" not in ask(node, "CLUSTER", "NODES") for node in (clone, late)), 60, "both give up")
+                true(clone.address not in ask(late, "CLUSTER", "NODES"), "no client is sent to the clone")
+            wait_field(late, "master_port", str(original.start().port))
+            equal(ask(serving_master([original]), "GET", "key"), "production")
+
+
 @test("add does not take an image of a stopped node for that node if its list has both")
 def image_of_stopped_node() -> None:
     with Group() as group:

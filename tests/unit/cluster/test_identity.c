@@ -3,6 +3,7 @@
  */
 #include <stdio.h>
 
+#include "cluster/identity/version_leaps.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/region/removal.h"
 #include "cluster/sync/witness.h"
@@ -423,7 +424,7 @@ static void mutate(struct rng *rng, struct slice text, struct buf *out)
 START_TEST(note__with_random_damage_is_refused_or_written_again_with_the_same_meaning)
 {
     enum { HEAD = 8 };
-    const struct identity_note valid = {1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12, {13, 14}};
+    const struct identity_note valid = {1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12, {13, 14}, {0}};
     struct buf first = {0}, bytes = {0};
     struct rng rng;
 
@@ -444,6 +445,54 @@ START_TEST(note__with_random_damage_is_refused_or_written_again_with_the_same_me
     }
     buf_free(&first);
     buf_free(&bytes);
+}
+END_TEST
+
+START_TEST(leaps__with_random_damage_are_read_within_their_bytes_and_written_again_unchanged)
+{
+    enum { HEAD = 8, LEAP_SIZE = 28 };
+    struct version_leap leaps[VERSION_LEAPS_MAX];
+    struct buf first = {0}, bytes = {0}, again = {0};
+    struct rng rng;
+
+    rng_seed(&rng, suite_seed(1));
+    for (unsigned i = 0; i < VERSION_LEAPS_MAX; i++)
+        leaps[i] = (struct version_leap){{rng_next(&rng), i, rng_next(&rng)}, rng_next(&rng)};
+    identity_leaps_write(leaps, VERSION_LEAPS_MAX, &first);
+    identity_leaps_write(leaps, VERSION_LEAPS_MAX, &first); /* more than a reader takes */
+    for (unsigned i = 0; i < FUZZ_RUNS; i++) {
+        size_t count;
+
+        mutate(&rng, slice_of(first.data + HEAD, first.size - HEAD), &bytes);
+        count = identity_leaps_read(buf_slice(&bytes), leaps);
+        buf_clear(&again);
+        identity_leaps_write(leaps, (unsigned)count, &again);
+        ck_assert(count == (bytes.size / LEAP_SIZE < VERSION_LEAPS_MAX ? bytes.size / LEAP_SIZE : VERSION_LEAPS_MAX) &&
+                  memcmp(again.data + HEAD, bytes.data, count * LEAP_SIZE) == 0);
+    }
+    buf_free(&first);
+    buf_free(&bytes);
+    buf_free(&again);
+}
+END_TEST
+
+START_TEST(leaps__that_were_saved_without_the_log_prove_nothing_about_it)
+{
+    struct cluster *c = sites_core(&s, EAST);
+    const uint64_t from = 1 << 10, to = 1 << 30;
+    struct buf message = {0};
+
+    c->identity->leap_count = 0;
+    ck_assert(version_leaps_load(c, slice_str(_i == 0 ? "leap-1024" : "leap-1024-0-7"), to));
+    ck_assert_uint_eq(version_leaps_write(c, to, &message), 0);
+    ck_assert_uint_eq(version_leaps_write(c, from, &message), 1);
+    const struct slice leaps = slice_of(message.data + 8, message.size - 8);
+
+    ck_assert(!version_leaps_skip(leaps, &(struct watermark){from, 0, 7}));
+    ck_assert(version_leaps_skip(leaps, &(struct watermark){from, 0, 8}) == (_i == 1));
+    ck_assert(version_leaps_skip(leaps, &(struct watermark){from + 1, 0, 0}));
+    ck_assert(!version_leaps_skip(leaps, &(struct watermark){to, 0, 0}));
+    buf_free(&message);
 }
 END_TEST
 
@@ -492,6 +541,8 @@ int main(void)
     tcase_add_test(tests, removal__by_a_standby_that_was_cut_off_costs_the_active_region_no_node);
     tcase_add_test(tests, removal__keeps_the_newest_entries_of_a_full_list);
     tcase_add_test(tests, note__with_random_damage_is_refused_or_written_again_with_the_same_meaning);
+    tcase_add_test(tests, leaps__with_random_damage_are_read_within_their_bytes_and_written_again_unchanged);
+    tcase_add_loop_test(tests, leaps__that_were_saved_without_the_log_prove_nothing_about_it, 0, 2);
     tcase_add_test(tests, removals__with_random_damage_leave_a_list_that_survives_a_restart);
     return suite_run("identity", tests);
 }
