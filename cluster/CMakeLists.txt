@@ -95,6 +95,7 @@ room(cluster
         sync/ledger_map.c
         sync/ledger_rules.c
         sync/quorum.c
+        sync/reset_check.c
         sync/roster.c
         sync/round.c
         sync/sync_driver.c

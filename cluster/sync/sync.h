@@ -89,6 +89,7 @@ struct sync_event {
     uint64_t promise;
     uint64_t term;                    /* READY, DROP: the view's term that they belong to; events of another term get an error */
     const struct sync_record *record; /* borrowed during the step */
+    bool force;                       /* RESET: even if this node has lost writes that another node may have */
 };
 
 /* Broken rules that the simulator must find (cluster_options.sync_bugs). Never set elsewhere. */

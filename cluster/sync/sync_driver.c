@@ -6,6 +6,7 @@
 #include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/sync/reset_check.h"
 #include "cluster/sync/roster.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_shard.h"
@@ -73,8 +74,10 @@ static const char *on_turn_off(struct cluster *c)
     return NULL;
 }
 
-static const char *on_reset(struct cluster *c)
+static const char *on_reset(struct cluster *c, bool force)
 {
+    const char *refusal;
+
     if (node_is_standby(c->myself))
         return "ERR this node is in the standby region. If the active region is gone, run cairn-cluster promote";
     if (c->yielded)
@@ -83,7 +86,9 @@ static const char *on_reset(struct cluster *c)
         return "ERR synchronous replication is off";
     if (c->sync->term.reset)
         return NULL;
-    action_log(c, LOG_WARNING, "SYNCSET RESET user request accepted.");
+    if (!force && (refusal = reset_check_refusal(c)) != NULL)
+        return refusal;
+    action_log(c, LOG_WARNING, "SYNCSET RESET user request accepted%s.", force ? ", with FORCE" : "");
     action_add(c, CLUSTER_SET_RESET);
     term_end(c, "the in-sync set is being reset");
     self_check_overrule(c);
@@ -105,7 +110,7 @@ static const char *handle(struct cluster *c, const struct sync_event *event)
     case SYNC_EVENT_TURN_OFF:
         return on_turn_off(c);
     case SYNC_EVENT_RESET:
-        return on_reset(c);
+        return on_reset(c, event->force);
     }
     return "ERR unknown event";
 }

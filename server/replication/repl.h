@@ -37,8 +37,8 @@ void repl_close(struct repl *r);
 enum err repl_become_replica(struct repl *r, const char *host, int port, bool *already) WARN_UNUSED;
 /* REPLICAOF NO ONE: stops applying behind a whole command, begins a new history, serves writes when it returns. */
 enum err repl_become_primary(struct repl *r) WARN_UNUSED;
-/* SYNCSET RESET. OK: this node leads, and the new record is on disk. ERR_INVALID with a text: refused. It may wait. */
-enum err repl_sync_reset(struct repl *r) WARN_UNUSED;
+/* SYNCSET RESET [FORCE]. OK: this node leads, and the new record is on disk. ERR_INVALID with a text: refused. It may wait. */
+enum err repl_sync_reset(struct repl *r, bool force) WARN_UNUSED;
 
 /* The same for the cluster core: quick, and done when it returns. node_id: 40 hex digits of the primary. */
 void repl_follow(struct repl *r, const char *node_id, const char *ip, uint16_t port);

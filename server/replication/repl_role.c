@@ -214,7 +214,7 @@ static enum err reset(struct repl *r)
         aim(r, "", 0, false);
     repl_sync_outwait_leases(r); /* the former master may serve reads until then */
     if ((e = check_may_lead(r)) == OK)
-        e = repl_sync_reset_record(r);
+        e = repl_sync_reset_record(r, false);
     if (e == OK)
         e = lead(r);
     else if (node_is_replica(r->node)) /* it is still a member, and its master waits for it */
@@ -222,14 +222,14 @@ static enum err reset(struct repl *r)
     return e;
 }
 
-enum err repl_sync_reset(struct repl *r)
+enum err repl_sync_reset(struct repl *r, bool force)
 {
     enum err e;
 
     if (!atomic_load(&r->synchronous))
         return err_set(ERR_INVALID, "synchronous replication is off");
     if (node_has_bus(r->node))
-        return repl_sync_reset_record(r);
+        return repl_sync_reset_record(r, force);
     pthread_mutex_lock(&r->role.lock);
     if ((e = check_may_lead(r)) == OK && (e = reset(r)) == OK && repl_is_failing_over(r))
         failover_end(r);

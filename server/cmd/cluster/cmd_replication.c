@@ -53,11 +53,13 @@ static enum err replicaof(struct call *c) /* REPLICAOF host port | NO ONE */
     return reply_status(c, already ? "OK Already connected to specified master" : "OK");
 }
 
-static enum err syncset(struct call *c) /* SYNCSET RESET */
+static enum err syncset(struct call *c) /* SYNCSET RESET [FORCE] */
 {
-    if (!slice_is(c->argv[1], "reset"))
+    const bool force = c->argc == 3 && slice_is(c->argv[2], "force");
+
+    if (!slice_is(c->argv[1], "reset") || (c->argc > 2 && !force))
         return reply_syntax(c);
-    TRY(repl_sync_reset(node_replication(c->node)));
+    TRY(repl_sync_reset(node_replication(c->node), force));
     return reply_ok(c);
 }
 

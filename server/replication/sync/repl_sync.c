@@ -192,14 +192,14 @@ static enum err await_reset(struct repl_sync *s, const struct sync_record *set)
     return e;
 }
 
-enum err repl_sync_reset_record(struct repl *r)
+enum err repl_sync_reset_record(struct repl *r, bool force)
 {
     struct sync_record set;
 
     pthread_mutex_lock(&r->sync->lock);
     set = r->sync->view.record;
     pthread_mutex_unlock(&r->sync->lock);
-    TRY(repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET}));
+    TRY(repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET, .force = force}));
     return r->sync->pair != NULL ? OK : await_reset(r->sync, &set);
 }
 

@@ -24,7 +24,7 @@ void repl_sync_info(struct repl *r, struct buf *out);
 void repl_sync_set_role(struct repl *r, bool is_replica);
 
 /* SYNCSET RESET. In a cluster it waits until this node leads. Outside one the caller halts the link first, and changes the role. */
-enum err repl_sync_reset_record(struct repl *r) WARN_UNUSED;
+enum err repl_sync_reset_record(struct repl *r, bool force) WARN_UNUSED;
 
 /* PSYNC FAILOVER outside a cluster: saves a new term for this node. */
 enum err repl_pair_take_over(struct repl *r) WARN_UNUSED;

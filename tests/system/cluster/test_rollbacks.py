@@ -127,7 +127,7 @@ def rollback_known_to_witness() -> None:
         wait_field(master.start(), "node_identity", "rolled_back")
         true(ask(master, "GET", "key").startswith("-CLUSTERDOWN"), "the master does not serve the old data")
         true("rolled back to a snapshot" in tool("check", master.address, status=1), "check names the cause")
-        must(master, "SYNCSET", "RESET")
+        must(master, "SYNCSET", "RESET", "FORCE")
         equal(ask(serving_master([master]), "EXISTS", "key"), "0")
 
 

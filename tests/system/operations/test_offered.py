@@ -19,7 +19,7 @@ OWN = {"port", "dir", "bind", "logfile", "pidfile", "replicaof", "slaveof", "clu
 PAST = {"primary_copy_function_left_out"}               # functions are taken over
 
 # Commands that had a fixed number of arguments, and have got optional ones.
-WIDENED = {"snapshot|files"}
+WIDENED = {"snapshot|files", "syncset"}
 
 
 def told(part):
