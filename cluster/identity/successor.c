@@ -92,7 +92,8 @@ static void review_gap(struct cluster *c)
         s->has_logged_gap = true;
         action_log(c, LOG_WARNING,
                    "node_awaits_replica: this master's log ends at offset %llu, and node %s may have acknowledged writes beyond that. The "
-                   "shard waits until a replica has taken over. If that node is gone for good, send SYNCSET RESET to give those writes up",
+                   "shard waits until a replica has taken over. If that node is gone for good, "
+                   "SYNCSET RESET FORCE gives those writes up",
                    (unsigned long long)s->gap.start, holder->id);
     }
 }
