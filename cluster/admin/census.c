@@ -70,12 +70,30 @@ static bool is_known_copy(struct slice info)
     return info_text_is(info, "node_identity", "copy");
 }
 
-static enum err copy_refusal(const struct net_endpoint *copy)
+#define COPY_REMEDY "Stop it, empty that directory, and start it again"
+
+/* The original may be NULL. */
+static enum err copy_refusal(const struct net_endpoint *copy, const struct census_node *original)
 {
+    const bool is_named = original != NULL && original->endpoint.port != 0;
+
+    return err_set(ERR_INVALID, "%s has the node ID of %s%s, because its data directory is a copy. " COPY_REMEDY, NET_ENDPOINT_TEXT(copy),
+                   !is_named             ? "another node"
+                   : original->is_member ? "the member "
+                                         : "",
+                   is_named ? NET_ENDPOINT_TEXT(&original->endpoint) : "");
+}
+
+enum err census_require_answer(const struct census_node *n)
+{
+    if (n->answered)
+        return OK;
+    if (n->other_address.port == 0)
+        return err_set(ERR_IO, "%s: %s", NET_ENDPOINT_TEXT(&n->endpoint), n->problem);
     return err_set(ERR_INVALID,
-                   "%s has the node ID of another node, because its data directory is a copy. Stop it, empty that directory, and start it "
-                   "again",
-                   NET_ENDPOINT_TEXT(copy));
+                   "%s has the node ID of the member %s, which does not answer, so its data directory is a copy. " COPY_REMEDY
+                   ". If the member has only moved there, it rejoins by itself, unless its log or that of the others names an obstacle",
+                   NET_ENDPOINT_TEXT(&n->other_address), NET_ENDPOINT_TEXT(&n->endpoint));
 }
 
 /* ---- The list of members ---- */
@@ -117,7 +135,7 @@ static enum err list_members(const struct admin *a, const struct census_options 
 
     TRY(first_result(seed));
     if (is_known_copy(info))
-        return copy_refusal(&seed->to);
+        return copy_refusal(&seed->to, NULL);
     if (census_kind_of(info) == CENSUS_CLUSTER) {
         TRY(list_cluster(a, o, seed, t));
     } else if (census_kind_of(info) == CENSUS_GROUP) {
@@ -287,13 +305,14 @@ static bool is_same_node(const struct census *c, const struct census_node *known
 static enum err refuse_copies(const struct census *c, size_t members)
 {
     for (const struct census_node *n = c->nodes + members; n < c->nodes + c->count; n++) {
-        bool is_copy = is_known_copy(census_info(n));
+        const bool is_copy = is_known_copy(census_info(n));
 
         for (const struct census_node *other = c->nodes; other < n && n->answered && n->row.id[0] != '\0'; other++)
-            is_copy |= other->answered && strcmp(other->row.id, n->row.id) == 0 && !census_node_is_at(other, &n->endpoint) &&
-                       !is_process(other, census_info(n));
+            if ((other->answered || is_copy) && strcmp(other->row.id, n->row.id) == 0 && !census_node_is_at(other, &n->endpoint) &&
+                !is_process(other, census_info(n)))
+                return copy_refusal(&n->endpoint, other);
         if (is_copy)
-            return copy_refusal(&n->endpoint);
+            return copy_refusal(&n->endpoint, NULL);
     }
     return OK;
 }
@@ -324,6 +343,9 @@ static void merge_candidates(struct census *c, size_t members)
         while (same < c->count && !is_same_node(c, &c->nodes[same], &c->nodes[i]))
             same++;
         c->candidates[i - members] = same;
+        if (same < members && c->nodes[i].answered && !c->nodes[same].answered &&
+            !census_node_is_at(&c->nodes[same], &c->nodes[i].endpoint))
+            c->nodes[same].other_address = c->nodes[i].endpoint;
         if (same < c->count && c->kind == CENSUS_GROUP && c->nodes[same].row.has_lost_address && c->nodes[i].answered)
             take_place_of(&c->nodes[same], &c->nodes[i]);
         else if (same < c->count)

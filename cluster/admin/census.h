@@ -32,6 +32,7 @@ struct census_node {
 
     bool answered;
     char problem[NET_CALL_PROBLEM_SIZE]; /* why it has not answered */
+    struct net_endpoint other_address;   /* of a candidate that answers with the ID of this silent member; else the port is 0 */
     char ip[NET_HOST_SIZE];              /* the numeric address that answered */
     struct buf info;                     /* its INFO, followed by its CLUSTER INFO; see info_text.h */
     struct answer migrations;            /* its reply to CLUSTER GETSLOTMIGRATIONS */
@@ -64,6 +65,9 @@ enum census_kind census_kind_of(struct slice info);
 
 /* Whether this is the node's address, by IP address or by host name. */
 bool census_node_is_at(const struct census_node *n, const struct net_endpoint *address);
+
+/* Fails, with the reason, unless the node of a candidate has answered. */
+enum err census_require_answer(const struct census_node *n) WARN_UNUSED;
 
 /* Whether a member has been reset, and the others have yet to forget it. */
 bool census_node_has_left(const struct census *c, const struct census_node *n);

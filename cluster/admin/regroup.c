@@ -66,7 +66,9 @@ static bool is_ready(struct change *c, char why[NET_CALL_PROBLEM_SIZE])
             (info_text_is(census_info(n), "node_identity", "checking") ||
              info_text_number(census_info(n), "group_term") != info_text_number(census_info(c->master), "group_term"))) {
             snprintf(why, NET_CALL_PROBLEM_SIZE,
-                     "%s does not follow the group. If it is a clone that has run elsewhere, empty its directory", ADDRESS_OF(n));
+                     "%.64s has the node ID of the member %.64s, but does not follow the group. If it is a clone that has run elsewhere, "
+                     "empty its directory",
+                     ADDRESS_OF(n), ADDRESS_OF(former_place(census, n)));
             return false;
         }
     }

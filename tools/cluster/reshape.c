@@ -296,8 +296,8 @@ static enum err check_members(const struct reshape *r, const struct census *c)
             named += c->candidates[k] == i;
         if (named > 1)
             return err_set(ERR_INVALID, "%s is named twice", NET_ENDPOINT_TEXT(&n->endpoint));
-        if (named > 0 && !n->answered)
-            return err_set(ERR_IO, "%s: %s", NET_ENDPOINT_TEXT(&n->endpoint), n->problem);
+        if (named > 0)
+            TRY(census_require_answer(n));
         if (n->answered && census_kind_of(census_info(n)) != CENSUS_CLUSTER)
             return err_set(ERR_INVALID, "%s was not started with cluster-enabled yes", NET_ENDPOINT_TEXT(&n->endpoint));
         if (named == 0 && r->job == PLAN_JOB_CREATE)
