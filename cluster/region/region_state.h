@@ -62,7 +62,7 @@ struct region_state {
     struct buf deferred;           /* the message of an activation that this node cannot judge yet */
     struct codec_header deferred_header;
     enum adoption_state adoption; /* never ADOPTION_PENDING, which follows from `deferred` */
-    bool joined_empty;            /* this process of a group had no earlier generation */
+    bool joined_empty;            /* this node of a group had no earlier generation; in nodes.conf while it is provisional */
     bool standby_is_unlisted;     /* a group's list lacks the standby, which is still a member (cluster/group/unlisted_standby.h) */
     bool standby_is_dormant;      /* and that standby has fallen silent */
     enum standby_fate standby_fate;

@@ -53,6 +53,8 @@ void region_print(const struct cluster *c, struct buf *out)
         buf_append_str(out, " displaced 1");
     if (c->region->adoption != ADOPTION_FINAL)
         buf_append_str(out, " provisional 1");
+    if (c->region->adoption == ADOPTION_PROVISIONAL && c->region->joined_empty)
+        buf_append_str(out, " joinedEmpty 1");
     if (c->region->standby_fate != STANDBY_UNDECIDED)
         buf_append_format(out, " unlistedStandby %d", c->region->standby_fate);
     if (!removal_has_any_standby(c))
@@ -87,6 +89,8 @@ bool region_parse(struct cluster *c, struct slice name, struct slice text, bool 
     } else if (slice_equal(name, SLICE_LITERAL("provisional"))) {
         c->region->adoption = ADOPTION_PROVISIONAL;
         *good = c->generation > 1;
+    } else if (slice_equal(name, SLICE_LITERAL("joinedEmpty"))) {
+        *good = c->region->joined_empty = cluster_is_group(c);
     } else if (slice_equal(name, SLICE_LITERAL("unlistedStandby"))) {
         c->region->standby_fate = slice_equal(text, SLICE_LITERAL("2")) ? STANDBY_PROMOTED : STANDBY_KEPT;
         *good = cluster_is_group(c) && c->generation > 0;

@@ -103,7 +103,7 @@ def empty_node_joins_removed_region() -> None:
         wait_for_log(empty, "Region west is active")
         r.kill([*r.west, empty])
         saved = Path(empty.folder, "nodes.conf")  # as after a crash between the join and the activation
-        of_generation = r" (activation|displaced|provisional|noStandbyRemoved|expectedStandby-\S*) \S+"
+        of_generation = r" (activation|displaced|provisional|joinedEmpty|noStandbyRemoved|expectedStandby-\S*) \S+"
         saved.write_text(re.sub(of_generation, "", saved.read_text()))
         r.start(r.east)
         wait_until(lambda: any("Ignoring a promotion of removed" in node.log_tail(1000) for node in others), 60, "the east hears it")
