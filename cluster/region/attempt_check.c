@@ -10,6 +10,8 @@
 #include "cluster/model/action.h"
 #include "cluster/region/promotion_priv.h"
 
+#define USE_FORCE "use FORCE (in cairn-cluster, add --force)"
+
 enum { LAG_MAX_MS = 2000 }; /* writes are not paused for a copy that is further behind */
 
 typedef enum attempt_verdict attempt_rule(struct cluster *c, struct attempt *a);
@@ -121,7 +123,7 @@ static enum attempt_verdict nobody_objects(struct cluster *c, struct attempt *a)
 static enum attempt_verdict standby_has_majority(struct cluster *c, struct attempt *a)
 {
     const struct attendance at = attendance_of(a, true);
-    const char *remedy = !a->is_switchover     ? "use FORCE if you are sure that they are down"
+    const char *remedy = !a->is_switchover     ? USE_FORCE " if you are sure that they are down"
                          : cluster_is_group(c) ? "remove them from group-nodes"
                                                : "remove them from the cluster";
 
@@ -143,10 +145,9 @@ static enum attempt_verdict earlier_attempts_are_harmless(struct cluster *c, str
         if (p->is_member && p->report.undecided[0] != '\0')
             return object(a, ATTEMPT_REFUSE, "ERR The outcome of an earlier attempt by node %s is unknown. %s",
                           attempt_name_node(c, p->report.undecided),
-                          a->is_switchover
-                              ? "Start that node, or send CLUSTER REGION ABORT FORCE to a standby node if it is gone for good"
-                              : "Standby nodes that do not answer may be serving already. Bring them back, or use FORCE if you "
-                                "are sure that they are down");
+                          a->is_switchover ? "Start that node, or send CLUSTER REGION ABORT FORCE to a standby node if it is gone for good"
+                                           : "Standby nodes that do not answer may be serving already. Bring them back, or " USE_FORCE
+                                             " if you are sure that they are down");
     return ATTEMPT_GO;
 }
 
@@ -193,7 +194,7 @@ static enum attempt_verdict members_are_no_clones(struct cluster *c, struct atte
     return object(a, ATTEMPT_REFUSE,
                   "ERR The active region has never seen these nodes at their present addresses, so they may be clones of the standby. A "
                   "promotion of clones stops production when they reach it. For a test, use a rehearsal. If the standby has really "
-                  "moved, use FORCE");
+                  "moved, " USE_FORCE);
 }
 
 static enum attempt_verdict every_slot_has_a_copy(struct cluster *c, struct attempt *a)

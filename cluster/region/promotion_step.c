@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "cluster/model/action.h"
 #include "cluster/region/promotion_priv.h"
+#include "cluster/region/removal.h"
 
 struct promotion_state *promotion_state_new(void)
 {
@@ -239,4 +240,5 @@ void promotion_print_status(const struct cluster *c, struct buf *out)
                       p->undecided_count > 0 ? p->undecided[p->undecided_count - 1].coordinator : "");
     buf_append_format(out, "attempt:%llu\r\nattempt_kind:%s\r\nattempt_phase:%s\r\nattempt_error:%s\r\n", (unsigned long long)a->number,
                       kind, phases[a->phase], promotion_status(c).error);
+    removal_print_status(c, out);
 }

@@ -246,3 +246,22 @@ void removal_on_message(struct cluster *c, const struct node *sender, struct sli
             merge(c, entry.id, entry.version);
     }
 }
+
+/* ---- CLUSTER REGION STATUS ---- */
+
+static bool is_node_id(const char *id)
+{
+    return strcmp(id, WHOLE_STANDBY) != 0 && strcmp(id, ANY_STANDBY) != 0 && strcmp(id, ON_REQUEST) != 0;
+}
+
+void removal_print_status(const struct cluster *c, struct buf *out)
+{
+    const struct removals *list = &c->region->removals;
+    size_t printed = 0;
+
+    buf_append_format(out, "removed_standby:%d\r\nremoved_nodes:", removal_has_standby(c));
+    for (size_t i = 0; i < list->count; i++)
+        if (is_node_id(list->entries[i].id) && removal_has(c, list->entries[i].id))
+            buf_append_format(out, "%s%s", printed++ > 0 ? "," : "", list->entries[i].id);
+    buf_append_str(out, "\r\n");
+}

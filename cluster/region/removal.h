@@ -51,6 +51,9 @@ void removal_on_generation(struct cluster *c);
 /* Passes changes on, and forgets the nodes whose removal this node had missed. */
 void removal_tick(struct cluster *c);
 
+/* The fields of CLUSTER REGION STATUS. */
+void removal_print_status(const struct cluster *c, struct buf *out);
+
 /* The variables in nodes.conf. removal_load returns false for any other. */
 void removal_print(const struct cluster *c, struct buf *out);
 bool removal_load(struct cluster *c, struct slice name, struct slice value);

@@ -79,7 +79,7 @@ static enum err ask(const struct admin *a, struct net_call *calls, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         calls[i].timeout_ms = PROBE_MS;
-        NET_CALL_ADD(&calls[i], "INFO", "default", "commandstats");
+        NET_CALL_ADD(&calls[i], "INFO", "default", "commandstats", "standby");
         NET_CALL_ADD(&calls[i], "CLUSTER", "REGION", "STATUS");
     }
     a->call(a->context, calls, count);
@@ -100,6 +100,47 @@ static void name_nodes(const struct census *c, const struct net_call *calls, siz
         buf_append_format(&text, " and %zu more", count - NAMED_MAX);
     info_text_copy(out->answering, sizeof out->answering, buf_slice(&text));
     buf_free(&text);
+}
+
+/* One node that knows of a removal is enough, because it passes that on. */
+static void note_removals(const struct net_call *call, struct activity *out)
+{
+    const struct slice status = text_of(call, ASK_STATUS);
+
+    out->has_removed_standby |= info_text_is(status, "removed_standby", "1");
+    buf_append_slice(&out->removed, info_text_field(status, "removed_nodes"));
+    buf_append_byte(&out->removed, ',');
+    for (struct slice rest = text_of(call, ASK_INFO); rest.size > 0;) {
+        struct slice line = slice_take(&rest, '\n');
+
+        if (slice_starts(slice_take(&line, ':'), "standby_node")) {
+            buf_append_slice(&out->listed, info_text_item(line, "id"));
+            buf_append_byte(&out->listed, ',');
+        }
+    }
+}
+
+bool activity_has_removed(const struct activity *a, struct slice ids)
+{
+    bool any_removed = false, any_member = false;
+
+    while (ids.size > 0) {
+        char id[NODE_TABLE_ID_SIZE];
+
+        if (!node_table_read_id(slice_take(&ids, ','), id))
+            continue;
+        if (info_text_lists(buf_slice(&a->removed), id))
+            any_removed = true;
+        else
+            any_member |= info_text_lists(buf_slice(&a->listed), id);
+    }
+    return a->has_removed_standby || (any_removed && !any_member);
+}
+
+void activity_fini(struct activity *a)
+{
+    buf_free(&a->removed);
+    buf_free(&a->listed);
 }
 
 /* The table drops an address at which another node answers, such as one of a restored cluster. The standby copies still have it. */
@@ -125,9 +166,12 @@ static enum err watch(const struct admin *a, const struct census *c, struct net_
         if (!n->row.is_standby && last_address_of(c, n).port != 0)
             first[asked++].to = last_address_of(c, n);
     TRY(ask(a, first, asked));
-    for (size_t i = 0; i < asked; i++)
-        if (may_serve(c, &first[i]))
-            second[answering++].to = first[i].to;
+    for (size_t i = 0; i < asked; i++) {
+        if (!may_serve(c, &first[i]))
+            continue;
+        second[answering++].to = first[i].to;
+        note_removals(&first[i], out);
+    }
     if (answering == 0)
         return OK;
     name_nodes(c, second, answering, out);

@@ -12,10 +12,17 @@ enum { ACTIVITY_TEXT_SIZE = 512 };
 struct activity {
     char answering[ACTIVITY_TEXT_SIZE]; /* names the active region and some of its nodes that answer; "" if none does */
     char use[ACTIVITY_TEXT_SIZE];       /* why the region counts as being in use; "" if it is gone or has proved to be idle */
+    bool has_removed_standby;           /* a group has removed all its standby nodes */
+    struct buf removed, listed;         /* the IDs that the answering nodes have removed, and those of their standby nodes, with commas */
 };
 
-/* The seed of the census is a standby node. This takes a few seconds. */
+/* The seed of the census is a standby node. This takes a few seconds. Finish `out` in any case. */
 enum err activity_probe(const struct admin *a, const struct census *c, struct activity *out) WARN_UNUSED;
+
+void activity_fini(struct activity *a);
+
+/* Whether the active region answers, and would ignore a promotion by these nodes (rule R3). `ids` is a list with commas. */
+bool activity_has_removed(const struct activity *a, struct slice ids);
 
 /* False for the commands of nodes, tools and monitoring. The name is in lower case, and may be followed by "|subcommand". */
 bool activity_is_application_command(struct slice name);

@@ -26,6 +26,9 @@ struct takeover {
     char region[NODE_TABLE_REGION_SIZE]; /* that is to be active */
     struct net_endpoint coordinator;
     struct net_endpoint member; /* of that region */
+    struct activity active;     /* of a promotion */
+    bool is_group;
+    bool is_removed; /* the active region answers, and would ignore the promotion */
 };
 
 static const char *printable(struct slice text, char out[TEXT_SIZE])
@@ -107,27 +110,47 @@ static void print_plan(const struct takeover *t, struct slice plan)
         session_complain("warning: %s", PRINTABLE(info_text_field(plan, "warning")));
 }
 
-/* The nodes name the argument of their command, which is an option here. */
-static enum err refuse(struct slice refusal)
+/* In a cluster, the new masters decide whether the active region accepts a promotion. In a group, all nodes that take part do. */
+static void check_masters(struct takeover *t, struct slice plan)
 {
-    const char *text = PRINTABLE(refusal), *word = strstr(text, "use FORCE");
+    struct buf ids = {0};
 
-    if (word == NULL)
-        return err_set(ERR_INVALID, "%s", text);
-    return err_set(ERR_INVALID, "%.*sadd --force%s", (int)(word - text), text, word + strlen("use FORCE"));
+    while (plan.size > 0) {
+        struct slice line = slice_take(&plan, '\n');
+
+        if (slice_starts(slice_take(&line, ':'), "shard")) {
+            buf_append_slice(&ids, info_text_item(line, "node"));
+            buf_append_byte(&ids, ',');
+        }
+    }
+    t->is_removed |= !t->is_group && activity_has_removed(&t->active, buf_slice(&ids));
+    buf_free(&ids);
+}
+
+static enum err require_membership(const struct takeover *t)
+{
+    if (!t->is_removed || (t->arguments->force && t->arguments->ignore_active))
+        return OK;
+    return err_set(ERR_INVALID,
+                   "%s, and has removed the nodes that would take over. It would ignore their promotion, so nothing was changed. Name a "
+                   "node of its present standby, or use rehearse for a test. To make these nodes a separate %s, add --force and "
+                   "--ignore-active",
+                   t->active.answering, t->is_group ? "group" : "cluster");
 }
 
 /* What refuses a switchover may pass in a moment, so there the attempt itself decides. */
-static enum err show_plan(const struct takeover *t)
+static enum err show_plan(struct takeover *t)
 {
     static const char *const words[] = {"CLUSTER", "REGION", "PLAN", "FORCE"};
     struct answer plan;
-    enum err e = OK;
+    enum err e;
 
     TRY(admin_ask(&t->session->admin, &t->coordinator, &plan, words, t->arguments->force ? 4 : 3));
     print_plan(t, buf_slice(&plan.text));
-    if (!info_text_is(buf_slice(&plan.text), "possible", "1") && (t->is_promotion || t->arguments->simulate))
-        e = refuse(info_text_field(buf_slice(&plan.text), "refusal"));
+    check_masters(t, buf_slice(&plan.text));
+    e = require_membership(t);
+    if (e == OK && !info_text_is(buf_slice(&plan.text), "possible", "1") && (t->is_promotion || t->arguments->simulate))
+        e = err_set(ERR_INVALID, "%s", PRINTABLE(info_text_field(buf_slice(&plan.text), "refusal")));
     answer_free(&plan);
     return e;
 }
@@ -145,13 +168,30 @@ static enum err confirm(const struct takeover *t)
 
 /* ---- Is the active region really gone? ---- */
 
-static void warn_of_active(const struct activity *found)
+static void warn_of_active(const struct takeover *t)
 {
-    if (found->answering[0] != '\0')
+    if (t->is_removed)
+        session_complain(
+            "WARNING: %s, and has removed these nodes. It ignores their promotion and goes on serving, and their writes "
+            "never reach it. Keep its clients away from them",
+            t->active.answering);
+    else if (t->active.answering[0] != '\0')
         session_complain(
             "WARNING: %s. After a promotion, every write that it accepts is undone when the regions meet. Stop it, or keep "
             "its clients away",
-            found->answering);
+            t->active.answering);
+}
+
+static void check_participants(struct takeover *t, const struct census *c)
+{
+    struct buf ids = {0};
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        if (n->answered && n->row.is_standby)
+            buf_append_format(&ids, "%s,", n->row.id);
+    t->is_group = c->kind == CENSUS_GROUP;
+    t->is_removed = activity_has_removed(&t->active, buf_slice(&ids));
+    buf_free(&ids);
 }
 
 static enum err refuse_rehearsal(const struct net_endpoint *node)
@@ -161,7 +201,7 @@ static enum err refuse_rehearsal(const struct net_endpoint *node)
 }
 
 /* The other nodes take one that is still in a rehearsal for down, although it may have the newest copy. */
-static enum err survey(const struct takeover *t, struct activity *found)
+static enum err survey(struct takeover *t)
 {
     const struct census_options options = {.seeds = &t->member, .seed_count = 1, .crosses_rehearsal = true, .timeout_ms = POLL_TIMEOUT_MS};
     struct census *c;
@@ -174,26 +214,28 @@ static enum err survey(const struct takeover *t, struct activity *found)
         if (info_text_is(census_info(n), "region_rehearsal", "1") && !t->arguments->force)
             e = refuse_rehearsal(&n->endpoint);
     if (e == OK)
-        e = activity_probe(&t->session->admin, c, found);
+        e = activity_probe(&t->session->admin, c, &t->active);
+    if (e == OK)
+        check_participants(t, c);
     census_free(c);
-    return e;
+    return e == OK ? require_membership(t) : e;
 }
 
-static enum err require_active_unused(const struct takeover *t, const struct activity *found)
+static enum err require_active_unused(const struct takeover *t)
 {
-    warn_of_active(found);
-    if (found->use[0] == '\0' || t->arguments->ignore_active)
+    warn_of_active(t);
+    if (t->active.use[0] == '\0' || t->arguments->ignore_active)
         return OK;
     return err_set(ERR_INVALID,
                    "%s, so nothing was changed. Repair the link and use switchover, or stop that region first. For a test, "
                    "use rehearse. To promote anyway, add --ignore-active",
-                   found->use);
+                   t->active.use);
 }
 
 /* ---- The change ---- */
 
 /* An attempt that may have paused the clients for its whole time is not repeated. */
-static enum err attempt(const struct takeover *t)
+static enum err attempt(struct takeover *t)
 {
     const struct admin *a = &t->session->admin;
     const msec_t began_ms = a->now_ms(a->context);
@@ -219,7 +261,7 @@ static enum err attempt(const struct takeover *t)
     return e;
 }
 
-static enum err persist(const struct takeover *t, enum err (*request)(const struct takeover *t))
+static enum err persist(struct takeover *t, enum err (*request)(struct takeover *t))
 {
     struct waiter w = {.admin = &t->session->admin};
     enum err e;
@@ -276,19 +318,17 @@ static enum err await_serving(const struct takeover *t)
     return e == OK ? OK : err_context(e, "the region %s is active, but not all its shards are known to serve", t->region);
 }
 
-static enum err take_over(const struct takeover *t, bool is_active)
+static enum err take_over(struct takeover *t, bool is_active)
 {
-    struct activity found = {0};
-
     if (is_active) {
         TRY(t->arguments->simulate ? OK : await_serving(t));
         if (!t->is_rehearsal)
             printf("The region %s is active already.\n", t->region);
         return OK;
     }
-    TRY(survey(t, &found));
+    TRY(survey(t));
     TRY(persist(t, show_plan));
-    TRY(require_active_unused(t, &found));
+    TRY(require_active_unused(t));
     if (t->arguments->simulate) {
         reshape_print_end(true, true);
         return OK;
@@ -296,8 +336,9 @@ static enum err take_over(const struct takeover *t, bool is_active)
     TRY(confirm(t));
     TRY(persist(t, attempt));
     TRY(await_serving(t));
-    warn_of_active(&found);
-    if (!t->is_rehearsal)
+    if (t->is_removed)
+        printf("These nodes now serve on their own, beside the region that has removed them.\n");
+    else if (!t->is_rehearsal)
         printf("The region %s is active. Send the clients there, and take a backup.\n", t->region);
     return OK;
 }
@@ -332,7 +373,10 @@ static enum err promote(struct session *s, const struct arguments *a, bool is_re
     else
         e = refuse_rehearsal(&s->first);
     answer_free(&status);
-    return e == OK ? take_over(&t, is_active) : e;
+    if (e == OK)
+        e = take_over(&t, is_active);
+    activity_fini(&t.active);
+    return e;
 }
 
 enum err promote_command(struct session *s, const struct arguments *a)

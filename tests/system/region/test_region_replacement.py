@@ -1,0 +1,122 @@
+"""Nodes that have been replaced, and the nodes that replace them."""
+import shutil
+from pathlib import Path
+
+from harness.clones import snapshot_of
+from harness.cluster_tool import run, tool
+from harness.in_sync import ask, wait_field
+from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
+from harness.restore_verdicts import write
+from harness.runner import equal, test, true
+from harness.server import must, wait_until
+
+SECRET = "the-secret-of-production"
+
+
+def cut_off(r: Regions, nodes: list[RegionNode]) -> None:
+    """The nodes reach only each other, but the tool reaches all."""
+    r.kill(nodes)
+    for node in nodes:
+        user = "cut on >x ~* &* +@all"
+        node.options.update(cluster_secret="the-secret-behind-the-cut", masteruser="cut", masterauth="x",
+                            user=user if node.cluster else user.split())
+        Path(node.folder, "node.conf").unlink(missing_ok=True)
+    r.start(nodes)
+
+
+def replace(r: Regions, old: RegionNode) -> None:
+    r.west.remove(old)
+    new = r.new_node("west")
+    if isinstance(r, RegionGroup):
+        new.options.update(group_bootstrap="no", group_nodes=[f"{node.region}/{node.address}" for node in r.nodes])
+    tool("replace", r.masters()[0].address, old.address, new.start().address, *([] if isinstance(r, RegionGroup) else ["--force"]))
+
+
+@test("promote refuses standby nodes that the active region has replaced, and says once what a forced promotion of them does", seconds=240)
+def replaced_standby() -> None:
+    for regions in RegionGroup(cluster_secret=SECRET), RegionCluster(shards=1, cluster_secret=SECRET):
+        with regions as r:
+            write(r, "before")
+            r.wait_caught_up()
+            old = list(r.west)
+            try:
+                r.kill(old)
+                for node in old:
+                    replace(r, node)
+                cut_off(r, old)
+                for options in [], ["--ignore-active"], ["--force"], ["--ignore-active", "--simulate"]:
+                    text = tool("promote", old[0].address, "--yes", *options, status=1)
+                    true("has removed" in text and "rehearse" in text and "undone" not in text, text)
+                done = run("promote", old[0].address, "--yes", "--force", "--ignore-active")
+                equal((done.returncode, done.stderr.count("WARNING"), done.stderr.count("has removed")), (0, 1, 1), done.stderr)
+                true("undone" not in done.stderr and "Send the clients" not in done.stdout, done.stdout + done.stderr)
+                for node in old:
+                    must(node, "CONFIG", "SET", "cluster-secret", SECRET)
+                wait_until(lambda: any("Ignoring a promotion" in node.log_tail(1000) for node in r.east), 60, "the warning is true")
+                write(r, "after")
+            finally:
+                r.west.extend(node for node in old if node not in r.west)
+
+
+@test("promote warns once of lost writes if the active region has removed only a node that does not become a master", seconds=240)
+def partly_removed_standby() -> None:
+    with RegionCluster(shards=1, copies=2, cluster_secret=SECRET) as r:
+        kept, removed = r.west
+        r.wait_caught_up()
+        name = removed.id
+        r.kill([removed])
+        must(r.east[0], "CLUSTER", "FORGET", name)
+        write(r, "later")
+        r.wait_caught_up()
+        cut_off(r, r.west)
+        text = tool("promote", kept.address, "--yes", "--force", "--ignore-active")
+        equal((text.count("is undone"), text.count("has removed")), (1, 0), text)
+
+
+@test("add makes an empty replacement in a group's lost region final, although it has restarted while it was provisional", seconds=240)
+def restarted_replacement() -> None:
+    with RegionGroup() as r:
+        write(r, "key")
+        r.wait_caught_up()
+        r.kill(r.east)
+        r.promote()
+        new = r.east[0]
+        new.wipe()
+        r.start([new])
+        wait_until(lambda: new.state().get("region_adoption") == "provisional", 60, "the node follows the west")
+        new.restart(kill=True)
+        equal(new.state()["region_adoption"], "provisional")
+        tool("add", r.masters()[0].address, new.address, "--timeout", 20)
+        true("region_adoption" not in new.state(), "its adoption is final")
+
+
+@test("a synchronous master that has lost its data refuses a reset that would empty its standby copy")
+def reset_beside_standby() -> None:
+    with RegionCluster(shards=1, synchronous=True) as r:
+        master, copy = r.nodes
+        write(r, "key")
+        r.wait_caught_up()
+        r.kill([master])
+        for part in "log", "store":
+            shutil.rmtree(f"{master.folder}/{part}")
+        wait_field(master.start(), "data_loss_detected", 1)
+
+        def names_promotion() -> bool:
+            true((reply := ask(master, "SYNCSET", "RESET")) != "OK", "the reset is refused")
+            return copy.address in reply and "cairn-cluster promote" in reply
+        wait_until(names_promotion, 60, "the refusal names the standby")
+        must(master, "SYNCSET", "RESET", "FORCE")
+
+
+@test("add names the member of which a new node is a copy, although that member is down")
+def copy_of_stopped_member() -> None:
+    with RegionCluster(shards=1, replicas=1, cluster_secret=SECRET) as r:
+        master = r.masters()[0]
+        original, = r.followers(master, r.east)
+        known, unaware = r.new_node("east"), r.new_node("east", cluster_secret="the-secret-of-the-clone")
+        known.folder, unaware.folder = snapshot_of(original), snapshot_of(original)
+        wait_field(known.start(), "node_identity", "copy")
+        r.kill([original])
+        for clone in known, unaware.start():
+            text = tool("add", master.address, clone.address, status=1)
+            true(f"{clone.address} has the node ID of the member {original.address}" in text and "empty that directory" in text, text)
