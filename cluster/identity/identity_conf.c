@@ -32,7 +32,7 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
         buf_append_str(out, c->identity->may_have_rival ? " rolledBack 1 mayHaveRival 1" : " rolledBack 1");
     if (c->identity->is_recovering)
         buf_append_str(out, " recovering 1");
-    if (c->identity->has_unseen_address)
+    if (identity_has_unseen_address(c))
         buf_append_str(out, " unseenAddress 1");
     if (c->identity->gap.history != 0)
         buf_append_format(out, " gapHistory %llu gapStart %llu", (unsigned long long)c->identity->gap.history,

@@ -86,6 +86,26 @@ static inline bool identity_may_be_clone(const struct cluster *c)
     return c->identity->is_rolled_back && c->identity->is_checking;
 }
 
+/*
+ * Rule 10. This does not wait for the end of the probe, because the next save replaces the former address in nodes.conf, and a restart
+ * would then probe the new one.
+ */
+static inline bool identity_has_unseen_address(const struct cluster *c)
+{
+    const struct identity_state *s = c->identity;
+    const bool has_other_address =
+        s->probe.host[0] != '\0' && (strcmp(s->probe.host, node_host(c, c->myself)) != 0 || s->probe.bus_port != c->myself->bus_port);
+
+    return s->has_unseen_address ||
+           (node_is_standby(c->myself) && !s->has_met_active_region && !s->probe.found_myself && has_other_address);
+}
+
+/* Whether this standby node is still asking its former address who runs there. */
+static inline bool identity_may_have_moved(const struct cluster *c)
+{
+    return node_is_standby(c->myself) && !c->identity->has_met_active_region && c->identity->probe.link != CLUSTER_LINK_NONE;
+}
+
 /* Whether n, which may be NULL, has admitted this process. */
 static inline bool identity_has_admitted(const struct cluster *c, const struct node *n)
 {

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/region/promotion_priv.h"
 
@@ -191,7 +192,7 @@ static enum attempt_verdict members_are_no_clones(struct cluster *c, struct atte
     (void)c;
     if (a->force || !attempt_may_promote_clones(a))
         return ATTEMPT_GO;
-    return object(a, ATTEMPT_REFUSE,
+    return object(a, identity_may_have_moved(c) ? ATTEMPT_RETRY : ATTEMPT_REFUSE,
                   "ERR The active region has never seen these nodes at their present addresses, so they may be clones of the standby. A "
                   "promotion of clones stops production when they reach it. For a test, use a rehearsal. If the standby has really "
                   "moved, " USE_FORCE);

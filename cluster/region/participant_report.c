@@ -105,7 +105,8 @@ static uint64_t own_flags(const struct cluster *c)
            (holder_verdict(c)->wait == RELEASE_PREPARED ? ATTEMPT_SWITCHES_COPY : 0) |
            (cluster_is_group(c) && !contact_is_listed(c, c->myself) ? ATTEMPT_UNLISTED : 0) |
            (cluster_is_group(c) && contact_list_is_outdated(c) ? ATTEMPT_OUTDATED_LIST : 0) |
-           (region_is_disowned(c) ? ATTEMPT_DISOWNED : 0) | (c->identity->has_unseen_address ? ATTEMPT_UNSEEN_ADDRESS : 0);
+           (region_is_disowned(c) ? ATTEMPT_DISOWNED : 0) |
+           (identity_has_unseen_address(c) || identity_may_have_moved(c) ? ATTEMPT_UNSEEN_ADDRESS : 0);
 }
 
 void participant_report(const struct cluster *c, const struct attempt_id *id, struct attempt_report *out)

@@ -310,6 +310,23 @@ def clones_need_force() -> None:
         tool("promote", clone.address, "--yes")
 
 
+@test("a clone of a standby is not promoted while its original's address is silent, nor after a restart during that wait")
+def clone_promoted_at_once() -> None:
+    with RegionCluster(shards=1) as r:
+        write(r, "before")
+        r.wait_caught_up()
+        (original,), (east,) = list(r.west), r.east
+        clones = [r.new_node("west") for _ in range(2)]
+        for clone in clones:
+            clone.folder = snapshot_of(original)
+        r.kill([east])
+        original.pause()
+        clones[1].start().kill()
+        for clone in clones:
+            true("may be clones" in (text := str(ask(clone.start(), "CLUSTER", "REGION", "PROMOTE"))), text)
+        original.resume()
+
+
 def node_id(node: RegionNode) -> str:
     return str(node.info("all")["node_id"])
 
