@@ -189,8 +189,7 @@ bool attempt_may_promote_clones(const struct attempt *a)
 
 static enum attempt_verdict members_are_no_clones(struct cluster *c, struct attempt *a)
 {
-    (void)c;
-    if (a->force || !attempt_may_promote_clones(a))
+    if (a->force || !attempt_may_promote_clones(a) || region_has_bug(c, REGION_BUG_CLONES_PROMOTED))
         return ATTEMPT_GO;
     return object(a, identity_may_have_moved(c) ? ATTEMPT_RETRY : ATTEMPT_REFUSE,
                   "ERR The active region has never seen these nodes at their present addresses, so they may be clones of the standby. A "

@@ -20,6 +20,7 @@ enum {
     REGION_BUG_NO_CATCH_UP = 1 << 16,       /* a switchover does not wait for the standby to receive the last writes */
     REGION_BUG_PROMISE_FORGOTTEN = 1 << 17, /* a restart forgets that the node is prepared or has yielded */
     REGION_BUG_OLDEST_COPY = 1 << 18,       /* a slot goes to the copy with the smallest stamp */
+    REGION_BUG_CLONES_PROMOTED = 1 << 19,   /* nodes that the active region has never seen at their addresses need no FORCE */
 };
 
 enum promotion_op {

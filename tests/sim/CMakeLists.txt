@@ -9,7 +9,7 @@ target_sources(sim PRIVATE sync/clones.c sync/zones.c)
 target_sources(sim PRIVATE sync/outbreak.c sync/sickness.c)
 target_sources(sim PRIVATE sync/grouping.c)
 target_sources(sim PRIVATE regions/async_mover.c regions/audit.c regions/conditions.c regions/episodes.c regions/regions.c
-               regions/standby.c regions/traffic.c regions/turmoil.c)
+               regions/standby.c regions/standby_clones.c regions/traffic.c regions/turmoil.c)
 target_sources(sim PRIVATE plan/model.c plan/planning.c plan/promises.c)
 target_link_libraries(sim PRIVATE cairn_cluster cairn_flags allocator)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/sim)

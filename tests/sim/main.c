@@ -15,6 +15,7 @@
  *     sim --sync --seeds 1..999     histories of synchronous shards; --plant takes a name here (sync/plants.c)
  *     sim --group --seeds 1..999    histories of a replica group; it takes --sick, --new-masters and --plant as --sync does
  *     sim --regions --seeds 1..99   an asynchronous cluster with a standby region; also with --sync or --group. --plant takes a name
+ *     sim --regions --clones        all machines of the standby are cloned, and an operator tries to promote them
  *     sim --creating --seeds 1..99  new clusters: how soon all nodes know the slots, the replicas and a failover
  *     sim --measure --seeds 1..999 [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS]
  *                                   how long the slots of a crashed master stay unserved
@@ -80,7 +81,7 @@ static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating |\n"
                     "            --measure | --group | --large | --last-claim | --last-copy | --lost-election | --zones | --clones |\n"
-                    "            --lose minority|machine|zone | --planner | --regions [--sync | --group] | --staging [--group]]\n"
+                    "            --lose minority|machine|zone | --planner | --regions [--sync | --group] [--clones] | --staging [--group]]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -135,7 +136,7 @@ static bool parse(struct arguments *a, int argc, char **argv)
         else if (strcmp(argv[i], "--zones") == 0)
             a->sync = a->zones = true;
         else if (strcmp(argv[i], "--clones") == 0)
-            a->sync = a->clones = true;
+            a->clones = true;
         else if (strcmp(argv[i], "--group") == 0)
             a->sync = a->group = true;
         else if (strcmp(argv[i], "--regions") == 0)
@@ -165,11 +166,11 @@ static bool parse(struct arguments *a, int argc, char **argv)
         else
             i++;
     }
-    if ((a->regions || a->clones) && (a->moving || a->zones || a->sick || a->new_masters || a->regions == a->clones))
+    if ((a->regions || a->clones) && (a->moving || a->zones || a->sick || a->new_masters))
         return false;
     a->sync &= !a->staging;
     a->asynchronous = !a->sync;
-    a->sync |= a->regions; /* they run on the same simulated servers */
+    a->sync |= a->regions || a->clones; /* they run on the same simulated servers */
     if (a->plant_name != NULL && a->sync)
         a->plant = plant_named(a->plant_name);
     else if (a->plant_name != NULL)
@@ -247,7 +248,8 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     static struct sync_result r;
 
     r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .moving = a->moving,
-                                            .new_masters = a->new_masters, .zones = a->zones, .clones = a->clones, .group = a->group,
+                                            .new_masters = a->new_masters, .zones = a->zones, .group = a->group,
+                                            .clones = a->clones && !a->regions, .cloned_standby = a->clones && a->regions,
                                             .regions = a->regions, .asynchronous = a->asynchronous,
                                             .sick = a->sick, .verbose = a->options.verbose});
     t->sync.faults += r.counts.faults;

@@ -9,6 +9,7 @@
 #include "../sync/scene.h"
 #include "cluster/model/node.h"
 #include "conditions.h"
+#include "standby_clones.h"
 
 enum {
     EPISODES = 3,
@@ -483,6 +484,18 @@ static void play_abandoned_promotion(struct scene *scene)
         conditions_await(scene, "a removed region has returned", SETTLE_MS, conditions_serving);
 }
 
+/* The spare machines are in region 1. Sometimes that has been active in between. This ends the history. */
+static void play_cloned_standby(struct scene *scene)
+{
+    for (unsigned drills = scene_one_in(scene, 3) ? 2 : 0; drills > 0 && !scene->checker.failed; drills--) {
+        play_drill(scene);
+        settle(scene, "a drill");
+    }
+    rest(scene);
+    if (!scene->checker.failed)
+        standby_clones_play(scene);
+}
+
 void episodes_play(struct scene *scene)
 {
     static const struct episode {
@@ -501,12 +514,18 @@ void episodes_play(struct scene *scene)
         {"a disaster", play_disaster},
     };
 
+    for (unsigned spare = scene->layout.nodes; spare < world_node_count(scene->world); spare++)
+        world_lose(scene->world, spare, WORLD_POWERLESS);
     turmoil_end(scene);
     if (!scene->grouping.on)
         add_standby(scene);
     settle(scene, "the setup");
     for (unsigned i = 0; i < scene->layout.nodes; i++)
         scene_log(scene, i, "is %.8s in region %u", world_node(scene->world, i)->id, regions_of(scene, i));
+    if (scene->regions.has_clones) {
+        play_cloned_standby(scene);
+        return;
+    }
     for (unsigned i = 0; i < EPISODES && !scene->checker.failed; i++) {
         const struct episode *episode = &episodes[scene_below(scene, sizeof episodes / sizeof *episodes)];
 

@@ -9,6 +9,7 @@
 #include "../sync/scene.h"
 #include "cluster/region/region_state.h"
 #include "conditions.h"
+#include "standby_clones.h"
 
 enum { MOVABLE_MAX = 4, LOCAL_DELAY_MAX_MS = 10, SYNC_MAX_MS = 40, OPERATOR_MS = 3000 };
 
@@ -80,7 +81,10 @@ void regions_draw_shape(struct scene *scene, const struct sync_options *options)
     scene->regions.on = true;
     scene->regions.is_synchronous = !options->asynchronous;
     audit_init(&scene->regions.audit);
-    (options->group ? draw_group : draw_cluster)(scene);
+    scene->regions.has_clones = options->cloned_standby;
+    do
+        (options->group ? draw_group : draw_cluster)(scene);
+    while (scene->regions.has_clones && scene->layout.nodes + regions_size(scene, 1) > SCENE_NODES_MAX);
     scene->layout.owners = scene->layout.masters;
     scene->layout.unassigned = 0;
     layout_name(&scene->layout, &scene->rng);
@@ -120,6 +124,8 @@ void regions_draw_world(struct scene *scene, struct world_options *w)
     scene->regions.turmoil.crash_rate = w->crash_per_million_actions / 4;
     scene->regions.turmoil.local_one_in = scene->faults.one_in * (1 + (unsigned)scene_below(scene, 4));
     w->crash_per_million_actions = 0;
+    if (scene->regions.has_clones)
+        standby_clones_draw_world(scene, w);
 }
 
 /* ---- Starting a node ---- */

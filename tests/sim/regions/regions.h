@@ -18,6 +18,7 @@ enum { REGIONS_DELAY_MS = 40, REGIONS_JITTER_MS = 5 };
 struct regions {
     bool on;
     bool is_synchronous;
+    bool has_clones;    /* the world has a spare machine for each node of region 1 */
     bool adds_shard;    /* region 0 has a master without slots, which may be given some */
     unsigned copies;    /* of each shard in each region, at the beginning */
     unsigned first_far; /* the first node of region 1 */

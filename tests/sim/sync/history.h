@@ -24,6 +24,7 @@ struct sync_options {
     bool sick;                 /* nodes fall sick (outbreak.h) */
     bool regions;              /* a second region stands by (../regions/regions.h) */
     bool asynchronous;         /* with regions: no shard is synchronous */
+    bool cloned_standby;       /* with regions: all standby machines are cloned (../regions/standby_clones.h) */
     bool verbose;
 };
 

@@ -73,6 +73,7 @@ static const struct plant plants[] = {
     {"no_catch_up", .region_bugs = REGION_BUG_NO_CATCH_UP},
     {"promise_forgotten", .region_bugs = REGION_BUG_PROMISE_FORGOTTEN},
     {"oldest_copy", .region_bugs = REGION_BUG_OLDEST_COPY},
+    {"clones_promoted", .region_bugs = REGION_BUG_CLONES_PROMOTED},
     {"no_wait", .region_bugs = HOLDER_BUG_NO_WAIT},
     {"early_gain", .region_bugs = HOLDER_BUG_EARLY_GAIN},
     {"late_release", .region_bugs = HOLDER_BUG_LATE_RELEASE},
