@@ -146,7 +146,7 @@ static void explain_loss(const struct cluster *c, struct buf *out)
         buf_append_str(out, " To recover them from the standby, stop the active region and run cairn-cluster promote.");
     buf_append_str(out, " If they are lost for good, send SYNCSET RESET to the node with the newest data.");
     if (has_standby)
-        buf_append_str(out, " That overwrites the standby too, so it needs FORCE.");
+        buf_append_str(out, " That overwrites the standby too.");
 }
 
 static void explain_minority(const struct cluster *c, const struct group_report *r, struct buf *out)

@@ -2,7 +2,9 @@
  * reset_check.c - see reset_check.h.
  *
  * (1) Only a node that knows that it has lost data refuses. Any other survivor, also a dropped replica, takes the operator's word.
- * (2) An answer counts until this node restarts, because the operator stops the other nodes before a reset.
+ * (2) A node that was rolled back looks complete to the operator, so it waits for all nodes that may have data. An answer counts until
+ *     this node restarts, because the operator stops the other nodes before a reset.
+ * (3) Any other loss is visible, and the reset is how an operator accepts it. Only an active node that is running and has more objects.
  */
 #include "cluster/sync/reset_check.h"
 
@@ -52,10 +54,17 @@ static bool is_silent(const struct node *n)
     return n->identity.answered_at == 0 && n->identity.note.run == 0;
 }
 
+static bool is_running(const struct node *n)
+{
+    return n->out != NULL && n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
+}
+
 /* A nodes.conf that was rolled back may be older than a replica's attachment. */
 static bool may_have_data(const struct cluster *c, const struct node *n)
 {
     if (node_is(n, NODE_HANDSHAKE | NODE_NOADDR) || is_group_witness(c, n))
+        return false;
+    if (!identity_is_behind(c) && (node_is_standby(n) || !is_running(n)))
         return false;
     return sync_in_shard(c, n) || (c->identity->is_rolled_back && is_silent(n) && n->master == NULL && n->slot_count == 0);
 }
@@ -82,7 +91,7 @@ static const char *name_of(struct cluster *c, const struct node *n)
     return action_text(c, "%s:%u", node_host(c, n), node_base_port(c, n));
 }
 
-/* A node that has lost its directory knows the nodes that are down only by its list. */
+/* A snapshot from before this node joined knows the nodes that are down only by its list. */
 static const char *unknown_listed_node(struct cluster *c)
 {
     for (size_t i = 0; cluster_is_group(c) && i < c->group->contact_count; i++) {
@@ -125,6 +134,6 @@ const char *reset_check_refusal(struct cluster *c)
     if (furthest != NULL)
         return refusal(c, name_of(c, furthest), "has more data",
                        "If that node does not take over, stop this one and send SYNCSET RESET there");
-    silent = silent_node(c);
+    silent = identity_is_behind(c) ? silent_node(c) : NULL;
     return silent != NULL ? refusal(c, silent, "may have later writes, but has not answered", "Start that node, and try again") : NULL;
 }

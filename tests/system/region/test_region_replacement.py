@@ -1,8 +1,7 @@
 """Nodes that have been replaced, and the nodes that replace them."""
-import shutil
 from pathlib import Path
 
-from harness.clones import snapshot_of
+from harness.clones import roll_back, snapshot_of, wait_position_saved
 from harness.cluster_tool import run, tool
 from harness.in_sync import ask, wait_field
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
@@ -90,16 +89,16 @@ def restarted_replacement() -> None:
         true("region_adoption" not in new.state(), "its adoption is final")
 
 
-@test("a synchronous master that has lost its data refuses a reset that would empty its standby copy")
+@test("a synchronous master that was rolled back refuses a reset that would empty its standby copy")
 def reset_beside_standby() -> None:
     with RegionCluster(shards=1, synchronous=True) as r:
         master, copy = r.nodes
+        snapshot = snapshot_of(master)
         write(r, "key")
         r.wait_caught_up()
-        r.kill([master])
-        for part in "log", "store":
-            shutil.rmtree(f"{master.folder}/{part}")
-        wait_field(master.start(), "data_loss_detected", 1)
+        wait_position_saved(copy, master)
+        roll_back(master, snapshot)
+        wait_field(master.start(), "node_identity", "rolled_back")
 
         def names_promotion() -> bool:
             true((reply := ask(master, "SYNCSET", "RESET")) != "OK", "the reset is refused")

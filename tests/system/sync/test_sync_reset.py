@@ -48,7 +48,7 @@ def rolled_back_master() -> None:
         equal(ask(serving_master([master]), "EXISTS", "key"), "0")
 
 
-@test("a group's nodes that have lost their data refuse a reset until the node that has kept it returns, which accepts it")
+@test("a group's nodes that have lost their data refuse a reset while the node that has kept it is running, which accepts it")
 def emptied_group() -> None:
     with Group(sync_min_copies=1, sync_replica_timeout=200) as group:
         master = group.master()
@@ -65,10 +65,9 @@ def emptied_group() -> None:
         for node in master, other:
             node.start()
         wait_until(lambda: field(other, "sync_term") not in (None, "0"), 60, "the empty node joins")
-        for node in master, other:
-            expect_refusal(node, keeper.address, "has not answered")
         keeper.start()
         for node in master, other:
+            wait_until(lambda: node.state()["group_nodes_reachable"] == "3", 60, "it reaches the node with the data")
             expect_refusal(node, keeper.address, "has more data")
         wait_until(lambda: ask(keeper, "SYNCSET", "RESET") == "OK", 60, "the node with the data is reset")
         equal(ask(serving_master([keeper]), "GET", "key"), "kept")

@@ -191,7 +191,7 @@ START_TEST(active_region__that_has_lost_all_directories_points_to_the_standby)
     start("abc");
     for (unsigned host = A; host < D; host++) {
         assert_contains(net_report(&net, host).waiting_for, "run cairn-cluster promote");
-        assert_contains(net_report(&net, host).waiting_for, "That overwrites the standby too, so it needs FORCE.");
+        assert_contains(net_report(&net, host).waiting_for, "That overwrites the standby too.");
     }
 }
 END_TEST
