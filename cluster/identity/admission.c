@@ -199,7 +199,10 @@ static void refuse(struct cluster *c, struct link *l, struct node *n, const stru
     }
 }
 
-/* A peer that has not made up its mind about this process may be of another cluster, and must not erase the evidence (rule 12). */
+/*
+ * The watermark of a peer that refuses this process is not remembered. If this process is a clone, it would otherwise replace the watermark
+ * by which that peer recognises it (rule 12).
+ */
 static void admit(struct cluster *c, struct node *n, const struct identity_note *note)
 {
     struct identity_contact *k = &n->identity;

@@ -123,7 +123,7 @@ static bool lacks_copies(struct draft *d, struct draft_shard *s)
     return true;
 }
 
-/* A copy in another zone counts only while it works. */
+/* Whether the shard still has working copies in two zones or on two machines without n. If not, it waits or refuses. */
 static bool stays_spread(struct draft *d, struct draft_shard *s, struct draft_node *n)
 {
     const struct draft_node *working = NULL;
