@@ -217,7 +217,7 @@ enum err archive_begin(struct vfs *vfs, const char *dir, const struct archive_ru
     of_run.generation = ARCHIVE_GENERATION;
     of_run.first = r->begun;
     of_run.clean = false;
-    of_run.boot[0] = '\0';
+    strcpy(of_run.boot, ARCHIVE_BOOT_NOTED);
     TRY(history_save(vfs, path, &of_run));
     return archive_save(vfs, dir, r);
 }

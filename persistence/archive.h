@@ -26,6 +26,8 @@ enum { ARCHIVE_NAME_BYTES = HISTORY_ID_BYTES + 1 + 20, ARCHIVE_GENERATION = 1, A
 #define ARCHIVE_FOLDER "log"
 #define ARCHIVE_STOPPED_FILE "stopped"
 #define ARCHIVE_REPLACED_FILE "replaced"
+/* As the `boot` of a run's history, this says that the run has notes from its first round on. Versions before 0.9 leave that line empty. */
+#define ARCHIVE_BOOT_NOTED "noted"
 
 struct archive_run {
     char replid[HISTORY_ID_BYTES + 1];

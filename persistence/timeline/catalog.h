@@ -46,7 +46,7 @@ struct catalog_run {
     struct archive_run run;
     size_t history;
     lsn_t first;     /* where its segments begin; after a prune that is later than run.begun */
-    bool noted;      /* false: an older version wrote it, and there are no notes */
+    bool noted;      /* it has notes. Without them, either version 0.1 wrote it or `lost_notes` is set */
     bool shortened;  /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
     bool lost_notes; /* there are none, although its master must have written them */
     bool replaced;   /* another node has recorded that its master has a successor. It is read only if no successor is known */

@@ -165,6 +165,7 @@ static enum err run_read(struct catalog *c, struct catalog_run *r)
         return e;
     r->noted = e == OK;
     r->history = histories_add(c, &h, true);
+    r->lost_notes = !r->noted && strcmp(h.boot, ARCHIVE_BOOT_NOTED) == 0;
     own = &c->histories[r->history];
     history_seen(own, r->noted ? r->notes.started_ms : r->run.reached_ms, r->run.reached_ms);
     generations_note(own, r->notes.generation);
@@ -198,8 +199,8 @@ static void runs_read(struct catalog *c)
 }
 
 /*
- * Only the first version with an archive wrote no notes. It recorded no settings either, and had neither groups nor regions. A master with
- * that version may have succeeded a later one during an upgrade.
+ * For runs without ARCHIVE_BOOT_NOTED. Only the first version with an archive wrote no notes. It recorded no settings either, and had
+ * neither groups nor regions. A master with that version may have succeeded a later one during an upgrade.
  */
 static bool must_have_notes(const struct catalog *c, const struct catalog_run *r)
 {
@@ -233,7 +234,7 @@ static enum err notes_require(struct catalog *c)
     for (size_t i = 0; i < c->history_count; i++)
         has_regions |= c->histories[i].generation.number != 0;
     for (struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
-        r->lost_notes = !r->noted && must_have_notes(c, r);
+        r->lost_notes = r->lost_notes || (!r->noted && must_have_notes(c, r));
         if (has_regions)
             TRY(catalog_check_notes(c, r));
     }

@@ -207,3 +207,21 @@ def _() -> None:
         wait_until(lambda: new.info("replication")["role"] == "master", 60, "the replica takes over")
         repository.run("verify", "--report", f"--port={new.port}")
         equal(new.info("backup")["backup_verified_time"], taken)
+
+
+@test("verify finds that the successor of a master has lost the notes of its run")
+def _() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as old, Server(**archiving(repository)) as new:
+        follow(new, old)
+        repository.backup(old)
+        must(old, "SET", "a", 1)
+        wait_caught_up(new, old)
+        old.kill()
+        must(new, "REPLICAOF", "NO", "ONE")
+        must(new, "SET", "b", 1)
+        archived(new)
+        (notes,) = pathlib.Path(repository.path).glob(f"log/{new.info('replication')['master_replid']}*/notes")
+    repository.run("verify")
+    notes.unlink()
+    true("notes is missing" in (text := repository.run("verify", status=1)) and "status:damaged" in text, text)
