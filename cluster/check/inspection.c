@@ -64,7 +64,7 @@ bool inspection_has_tls(const struct inspection *in)
 bool inspection_has_archive(const struct inspection *in)
 {
     for (const struct inspected *n = in->nodes; n < in->end; n++)
-        if (info_text_is(n->info, "archive_enabled", "1"))
+        if (info_text_is(n->info, "archive_enabled", "1") || info_text_is(n->info, "archive_restorable", "0"))
             return true;
     return false;
 }

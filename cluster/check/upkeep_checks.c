@@ -16,6 +16,14 @@ void check_self_repair(struct inspection *in, const struct inspected *n)
         inspection_report(in, NULL, paused, "Self-repair is paused.");
 }
 
+static bool has_archiving_node(const struct inspection *in)
+{
+    for (const struct inspected *n = in->nodes; n < in->end; n++)
+        if (info_text_is(n->info, "archive_enabled", "1"))
+            return true;
+    return false;
+}
+
 void check_archive(struct inspection *in, const struct inspected *n)
 {
     static const struct advice missing = {FINDING_WARNING,
@@ -25,18 +33,27 @@ void check_archive(struct inspection *in, const struct inspected *n)
     static const struct advice late = {FINDING_WARNING,
                                        "Check that the node reaches the other nodes, and that the repository keeps up with its writes."};
     static const struct advice gap = {FINDING_WARNING, "Remove the cause, and take a new backup with `cairn-snapshot backup`."};
+    static const struct advice ended = {FINDING_WARNING,
+                                        "Set archive-repository on all nodes with `cairn-cluster config`, and then take a backup. If you "
+                                        "want no archive, set it to \"\" in the same way."};
+    const bool is_enabled = info_text_is(n->info, "archive_enabled", "1");
     const uint64_t lag_s = info_text_number(n->info, "archive_lag_seconds");
 
     if (n->seen->row.is_witness)
         return;
-    if (!info_text_is(n->info, "archive_enabled", "1"))
+    if (!is_enabled && !has_archiving_node(in)) {
+        if (info_text_is(n->info, "archive_restorable", "0"))
+            inspection_report(in, n, ended, "The master has no archive, although its data had one. The latest writes cannot be restored.");
+        return;
+    }
+    if (!is_enabled)
         inspection_report(in, n, inspection_has_standby(in) ? regional : missing,
                           "The node has no archive, although other nodes have one.");
     else if (info_text_is(n->info, "role", "master") && info_text_field(n->info, "archive_last_error").size > 0)
         inspection_report(in, n, failing, "The log cannot be archived: %s", FIELD_TEXT(n, "archive_last_error"));
     else if (lag_s > ARCHIVE_LAG_MAX_S + info_text_number(n->info, "archive_interval_seconds"))
         inspection_report(in, n, late, "The archive is %s behind.", DURATION_TEXT(lag_s));
-    if (info_text_is(n->info, "archive_restorable", "0"))
+    if (is_enabled && info_text_is(n->info, "archive_restorable", "0"))
         inspection_report(in, n, gap, "The archive has a gap, so the latest writes cannot be restored: %s.",
                           FIELD_TEXT(n, "archive_restore_problem"));
     if (info_text_is(n->info, "archive_restorable", "0") || info_text_is(n->info, "archive_restorable", "1"))

@@ -13,6 +13,7 @@ room(server_replication
         state/holdings_recovery.c
         state/repl_copy_state.c
         state/repl_dialect.c
+        state/repl_archived.c
         state/repl_backup_times.c
         state/repl_holdings.c
         state/repl_ledger.c

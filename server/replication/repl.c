@@ -14,6 +14,7 @@
 #include "engine/set/copy/stage.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/state/repl_archived.h"
 #include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_holdings.h"
 #include "server/replication/state/repl_ledger.h"
@@ -232,6 +233,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     repl_ledger_open(r);
     repl_holdings_open(r);
     repl_backup_times_open(r);
+    repl_archived_open(r);
     repl_users_open(r);
     repl_copy_open(r);
     repl_marks_open(r);
@@ -290,6 +292,7 @@ void repl_close(struct repl *r)
     repl_verify_close(r);
     repl_ledger_close(r);
     repl_holdings_close(r);
+    repl_archived_close(r);
     repl_backup_times_close(r);
     repl_marks_close(r);
     repl_copy_close(r);

@@ -245,7 +245,7 @@ void archive_audit_count_gap(struct archive_audit *a)
     pthread_mutex_unlock(&a->lock);
 }
 
-void archive_audit_info(struct archive_audit *a, struct buf *out)
+void archive_audit_info(struct archive_audit *a, bool lacks_repository, struct buf *out)
 {
     const msec_t backup_ms = newest_backup_ms(a);
     bool is_outdated;
@@ -253,8 +253,12 @@ void archive_audit_info(struct archive_audit *a, struct buf *out)
     pthread_mutex_lock(&a->lock);
     is_outdated = a->result.restorable == RESTORABLE_NO && a->result.backup_ms != backup_ms;
     buf_append_format(out, "archive_gaps:%" PRIu64 "\r\narchive_last_gap_time:%lld\r\n", a->gaps, (long long)a->last_gap_ms / 1000);
-    buf_append_format(out, "archive_restorable:%d\r\narchive_restore_problem:%s\r\n",
-                      is_outdated ? RESTORABLE_UNKNOWN : a->result.restorable, is_outdated ? "" : a->result.problem);
+    if (lacks_repository)
+        buf_append_format(out, "archive_restorable:%d\r\narchive_restore_problem:%s\r\n", RESTORABLE_NO,
+                          "this master has no archive-repository, although its data was archived before");
+    else
+        buf_append_format(out, "archive_restorable:%d\r\narchive_restore_problem:%s\r\n",
+                          is_outdated ? RESTORABLE_UNKNOWN : a->result.restorable, is_outdated ? "" : a->result.problem);
     pthread_mutex_unlock(&a->lock);
 }
 

@@ -27,6 +27,7 @@ void archive_audit_rest(struct archive_audit *a);
 /* Counts a gap that the archiver has had to leave. The audit does not count that one again. */
 void archive_audit_count_gap(struct archive_audit *a);
 
-void archive_audit_info(struct archive_audit *a, struct buf *out);
+/* lacks_repository: the node is a master without one, although its data has been archived. */
+void archive_audit_info(struct archive_audit *a, bool lacks_repository, struct buf *out);
 
 #endif

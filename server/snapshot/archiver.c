@@ -18,6 +18,7 @@
 #include "server/node/commit_gate.h"
 #include "server/node/group_view.h"
 #include "server/replication/repl.h"
+#include "server/replication/state/repl_archived.h"
 #include "server/snapshot/archiver_priv.h"
 #include "server/stat/watch.h"
 
@@ -262,6 +263,8 @@ static enum err round_run(struct archiver *a, const char *path)
         a->run.replid[0] = '\0';
         return e;
     }
+    if (is_master(a))
+        repl_archived_note(node_replication(a->node));
     archiver_note_saved(a, &a->run);
     pthread_mutex_lock(&a->lock);
     a->reached_ms = a->run.reached_ms;
@@ -411,7 +414,7 @@ static void section(void *context, struct buf *out)
     buf_append_format(out, "archive_last_error:%s\r\n", a->error);
     buf_append_format(out, "archive_settings_pending:%d\r\n", on && atomic_load(&a->settings_changed) != atomic_load(&a->settings_tried));
     pthread_mutex_unlock(&a->lock);
-    archive_audit_info(a->audit, out);
+    archive_audit_info(a->audit, !on && is_master(a) && repl_archived(node_replication(a->node)), out);
     buf_append_format(out, "archive_interval_seconds:%lld\r\n", (long long)config_int(node_config(a->node), "archive-interval"));
 }
 

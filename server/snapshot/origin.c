@@ -17,6 +17,7 @@
 #include "persistence/wal.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
+#include "server/replication/state/repl_archived.h"
 #include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_moved.h"
 
@@ -120,6 +121,7 @@ static enum err history_begin(struct node *n, void (*mark)(char *replid))
 enum err origin_reset(struct node *n)
 {
     repl_backup_times_clear(node_replication(n));
+    repl_archived_clear(node_replication(n));
     return history_begin(n, restored_mark_reset);
 }
 

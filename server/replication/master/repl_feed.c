@@ -18,6 +18,7 @@
 #include "server/client/clients.h"
 #include "server/replication/master/idle_notice.h"
 #include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_archived.h"
 #include "server/replication/state/repl_backup_times.h"
 #include "server/replication/state/repl_region.h"
 #include "server/replication/sync/repl_sync_hooks.h"
@@ -115,6 +116,15 @@ static void add_log_needed(struct repl *r, struct replica *p, struct buf *chunk)
     p->told_log_needed = needed;
 }
 
+static void add_archived(struct repl *r, struct replica *p, struct buf *chunk)
+{
+    const int archived = repl_archived(r);
+
+    if (archived != p->told_archived)
+        add_message(chunk, SLICE_LITERAL(REPL_ARCHIVED), archived);
+    p->told_archived = archived;
+}
+
 /*
  * Tells a replica that has the whole log that it still does. If it is promoted, a restore can then rely on it until that time
  * (replica/last_writes.h). A replica passes its master's time on.
@@ -145,6 +155,8 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
             add_messages_before(r, p, chunk);
         if (p->unsent.size == 0 && p->hears_log_needed)
             add_log_needed(r, p, chunk);
+        if (p->unsent.size == 0 && p->hears_archived)
+            add_archived(r, p, chunk);
         e = chunk_fill(p, repl_sync_feed_limit(r, p), chunk);
         if (p->sync.term != 0 && p->unsent.size == 0 && (e == OK || e == ERR_NOT_FOUND))
             rest_ms = repl_sync_feed(r, p, chunk);

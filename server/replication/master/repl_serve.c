@@ -144,6 +144,7 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
         p->capa_log_end |= slice_is(value, REPL_LOG_END);
         p->capa_log_time |= slice_is(value, REPL_LOG_TIME);
         p->capa_log_needed |= slice_is(value, REPL_LOG_NEEDED);
+        p->capa_archived |= slice_is(value, REPL_ARCHIVED);
         p->capa_files |= slice_is(value, COPY_CAPA);
         p->capa_format |= slice_is(value, COPY_FORMAT_CAPA);
         p->capa_format_7 |= slice_is(value, COPY_FORMAT_7_CAPA);
@@ -231,6 +232,8 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     p->hears_log_end = p->capa_log_end;
     p->hears_log_time = p->capa_log_time;
     p->hears_log_needed = p->capa_log_needed;
+    p->hears_archived = p->capa_archived;
+    p->told_archived = -1;
     p->state = state;
     p->from = p->sent = p->acked = from;
     p->acked_ms = clock_steady_ms();

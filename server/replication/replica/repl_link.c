@@ -101,12 +101,12 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     TRY(repl_wire_ask(w, request, &line));
     if (!takes_files(w->repl)) { /* Redis ignores the capabilities that it does not know */
         WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", REPL_LOG_END, "capa", REPL_LOG_TIME, "capa",
-                  REPL_LOG_NEEDED, "capa", HOLDINGS_CAPA, "capa", SLOT_MARKS_CAPA);
+                  REPL_LOG_NEEDED, "capa", REPL_ARCHIVED, "capa", HOLDINGS_CAPA, "capa", SLOT_MARKS_CAPA);
         return repl_wire_ask(w, request, &line);
     }
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa", COPY_FORMAT_7_CAPA,
               "capa", COPY_FORMAT_8_CAPA, "capa", COPY_LIBRARIES_CAPA, "capa", REPL_LOG_END, "capa", REPL_LOG_TIME, "capa",
-              REPL_LOG_NEEDED, "capa", HOLDINGS_CAPA, "capa", SLOT_MARKS_CAPA);
+              REPL_LOG_NEEDED, "capa", REPL_ARCHIVED, "capa", HOLDINGS_CAPA, "capa", SLOT_MARKS_CAPA);
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->replica->receive, &place))
         return OK;

@@ -23,6 +23,7 @@
 #include "server/replication/replica/repl_apply_threads.h"
 #include "server/replication/replica/repl_release.h"
 #include "server/replication/replica/replica_priv.h"
+#include "server/replication/state/repl_archived.h"
 #include "server/replication/state/repl_moved.h"
 #include "server/run/execute.h"
 #include "server/run/oversize.h"
@@ -308,6 +309,8 @@ static enum err step(struct stream *st)
             e = time_message(st->repl, a->words.words + q->first, q->argc);
         if (e == ERR_NOT_FOUND)
             e = repl_generation_message(st->repl, a->words.words + q->first, q->argc);
+        if (e == ERR_NOT_FOUND)
+            e = repl_archived_message(st->repl, a->words.words + q->first, q->argc);
         if (e == ERR_NOT_FOUND && st->synchronous)
             e = repl_sync_message(w, a->words.words + q->first, q->argc);
         if (e != ERR_NOT_FOUND) {

@@ -84,6 +84,7 @@ struct repl {
     struct repl_holdings *holdings;
     struct repl_ledger *ledger;
     struct repl_backup_times *backup_times;
+    struct repl_archived *archived;
     struct repl_marks *marks;
     struct repl_region *region;
     struct repl_verify *verify;

@@ -59,7 +59,7 @@ struct replica {
     lsn_t acked, fsynced;
     msec_t acked_ms;
     struct repl_condition condition; /* from its last acknowledgement */
-    bool capa_log_end, capa_log_time, capa_log_needed;
+    bool capa_log_end, capa_log_time, capa_log_needed, capa_archived;
     bool standby;               /* it is in the standby region. Set by the first words of its handshake, and constant after PSYNC */
     uint64_t region_generation; /* likewise; 0 if it has named none */
     struct sync_feed sync;
@@ -71,7 +71,8 @@ struct replica {
     /* Feed thread only, once ONLINE */
     lsn_t from;         /* set before it becomes ONLINE: what it has */
     bool hears_log_end; /* capa_log_end at the time of PSYNC */
-    bool hears_log_time, hears_log_needed;
+    bool hears_log_time, hears_log_needed, hears_archived;
+    int told_archived;   /* -1: nothing yet */
     msec_t sent_time_ms; /* the last REPL_LOG_TIME */
     bool has_begun;
     struct idle_notice *idle; /* may be NULL */

@@ -54,6 +54,8 @@ uint64_t repl_text_keys(struct slice info);
 
 /* A capability, and the message "REPLCONF cairn-log-needed <offset>" between frames (repl_region.h). That is never logged. */
 #define REPL_LOG_NEEDED "cairn-log-needed"
+/* Likewise "REPLCONF cairn-archived 0|1", at the start of the stream and after each change (repl_archived.h). */
+#define REPL_ARCHIVED "cairn-archived"
 
 /* What a replica says about itself. */
 struct repl_condition {

@@ -83,6 +83,8 @@ static const struct scene scenes[] = {
     {"archive_gaps:1", "", "UNKNOWN archive"},
     {"archive_gaps:1\r\narchive_restorable:1", "", "no findings"},
     {"archive_restorable:0\r\narchive_restore_problem:no log", "", "cannot be restored: no log."},
+    {"archive_enabled:0\r\narchive_restorable:0", "archive_enabled:0", "although its data had one"},
+    {"archive_enabled:0\r\narchive_restorable:-1", "archive_enabled:0", "no findings"},
     {"archive_last_error:\033[2J", "", "cannot be archived: ?[2J"},
     {"backup_saved_time:0", "", "no findings"},
     {"backup_saved_time:0\r\nuptime_in_seconds:200000", "", "this one has none"},
