@@ -40,6 +40,8 @@ struct catalog_history {
     msec_t first_frame_ms;                 /* the time of its first own frame */
     const struct catalog_run *archived_by; /* a run of this history or of a successor that has that frame */
     msec_t unmarked_ms;                    /* in a group: the time of a late frame, if it has had no standby since */
+    /* The address of a master that has gone on from its end and does not archive; NULL: none is known. Only asking the nodes shows it. */
+    char *running_at;
 };
 
 struct catalog_run {
@@ -130,6 +132,9 @@ static inline bool catalog_run_has_data(const struct catalog_run *r)
 
 /* Whether a history has an archive and no known successor. */
 bool catalog_is_end(const struct catalog *c, size_t history);
+
+/* Whether a history is archived, and its master still took writes at the end, in a region and cluster that had not replaced it. */
+bool catalog_ends_in_service(const struct catalog_history *h);
 
 /* The position after which the log of a backup's node has no change of data. */
 lsn_t catalog_changed_until(const struct catalog_backup *b, size_t node);

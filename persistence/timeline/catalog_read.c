@@ -10,6 +10,7 @@
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/inherited.h"
 #include "persistence/timeline/owners.h"
+#include "persistence/timeline/peers.h"
 #include "persistence/timeline/removed.h"
 #include "persistence/timeline/stale.h"
 #include "persistence/wal_reader.h"
@@ -164,8 +165,8 @@ static enum err run_read(struct catalog *c, struct catalog_run *r)
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
     r->noted = e == OK;
-    r->history = histories_add(c, &h, true);
     r->lost_notes = !r->noted && strcmp(h.boot, ARCHIVE_BOOT_NOTED) == 0;
+    r->history = histories_add(c, &h, true);
     own = &c->histories[r->history];
     history_seen(own, r->noted ? r->notes.started_ms : r->run.reached_ms, r->run.reached_ms);
     generations_note(own, r->notes.generation);
@@ -239,6 +240,14 @@ static enum err notes_require(struct catalog *c)
             TRY(catalog_check_notes(c, r));
     }
     return OK;
+}
+
+bool catalog_ends_in_service(const struct catalog_history *h)
+{
+    const struct catalog_run *r = h->last_run;
+
+    return r != NULL && h->superseded_ms == 0 && r->removed_ms == 0 &&
+           (r->notes.changes.count > 0 ? peers_time(r) == r->run.reached_ms : r->notes.node[0] == '\0');
 }
 
 static enum err replacements_read(struct catalog *c)
@@ -462,6 +471,8 @@ void catalog_free(struct catalog *c)
         archive_notes_free(&c->runs[i].notes);
         free(c->runs[i].moved_ms);
     }
+    for (size_t i = 0; i < c->history_count; i++)
+        free(c->histories[i].running_at);
     tdestroy(c->history_index, free);
     free(c->backups);
     free(c->runs);

@@ -328,16 +328,31 @@ static bool ends_with_handover(const struct catalog *c, size_t history)
     return catalog_is_end(c, history) && (last->notes.stepped_down || last->replaced);
 }
 
-static void handovers_check(struct judge *j, const struct sources *sources)
+static void handover_add(struct judge *j, unsigned slot, const char *running_at)
+{
+    if (running_at != NULL)
+        lack_add(j->lacks, slot, LACK_HANDOVER,
+                 "the master at %s is running and has not archived here, so its later writes are not restored. Give it a working "
+                 "archive-repository (see INFO archive there), and take a backup",
+                 running_at);
+    else
+        lack_add(j->lacks, slot, LACK_HANDOVER,
+                 "a master was replaced by one that has not archived here, so later writes are not restored. Its successor may "
+                 "not reach this repository, or may use that of another region");
+}
+
+/* A master may crash between a backup and its next round, so a backup that is used as it is may have a successor too. */
+static void handovers_check(struct judge *j, const struct catalog_backup *b, const struct sources *sources)
 {
     for (const struct source *s = sources->all; s != sources->all + sources->count; s++) {
-        if (!s->until.wanted || !ends_with_handover(j->catalog, s->history))
+        const size_t history = s->until.wanted ? s->history : b->histories[s->node - b->manifest.nodes];
+        const struct catalog_history *h = &j->catalog->histories[history];
+
+        if (h->running_at == NULL && !(ends_with_handover(j->catalog, history) && (s->until.wanted || h->last_run->replaced)))
             continue;
         for (unsigned slot = 0; slot < SLOTS; slot++)
             if (s->slots[slot] || !s->slots_known)
-                lack_add(j->lacks, slot, LACK_HANDOVER,
-                         "a master was replaced by one that has not archived here, so later writes are not restored. Its successor may "
-                         "not reach this repository, or may use that of another region");
+                handover_add(j, slot, h->running_at);
     }
 }
 
@@ -349,7 +364,7 @@ bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
     j->lacks = &out->lacks;
     (q->log_only ? find_changes : find_state)(j, q, &out->sources);
     if (q->is_last && out->lacks.first == LACK_NONE)
-        handovers_check(j, &out->sources);
+        handovers_check(j, q->backup, &out->sources);
     if (out->lacks.first == LACK_NONE)
         return true;
     for (unsigned slot = 0; slot < SLOTS; slot++)

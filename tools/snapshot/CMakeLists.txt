@@ -33,6 +33,7 @@ add_executable(cairn-snapshot
     timeline/plan.c
     timeline/recent.c
     timeline/replay.c
+    timeline/running.c
     timeline/until_option.c
     restore/convert.c
     restore/drill.c

@@ -87,6 +87,7 @@ static struct drill drill;
 struct verify {
     struct repository *repository;
     struct catalog *catalog;
+    size_t only; /* the owner that --owner names; CATALOG_NONE */
     struct progress progress;
     struct buf read; /* struct repository_file, sorted by id: the files of the first listing that have been read */
     bool vanished;   /* another one of them could not be found when its turn came */
@@ -152,11 +153,25 @@ static void verify_files(struct verify *v, bool is_first_listing)
     free(inner_paths);
 }
 
+/* Whether the archive of an owner has to reach the present. */
+static bool is_judged(const struct catalog *c, size_t owner, size_t only)
+{
+    return c->owners[owner].newest != NULL && (only != CATALOG_NONE ? owner == only : c->owners[owner].origin != CATALOG_DISCARDED);
+}
+
+/* The nodes are asked at once, because every archive would seem overdue after the files have been read. */
 static enum err verify_open(struct verify *v, const char *path)
 {
     TRY(repository_open(path, REPOSITORY_READ, &v->repository));
     drill.repository = v->repository;
-    return recent_read_catalog(repository_stored(v->repository), (struct catalog_options){0}, &v->catalog);
+    TRY(recent_read_catalog(repository_stored(v->repository), (struct catalog_options){0}, &v->catalog));
+    v->only = CATALOG_NONE;
+    if (owner_name != NULL)
+        TRY(owners_find(v->catalog, owner_name, &v->only));
+    for (size_t i = 0; i < v->catalog->owner_count; i++)
+        if (is_judged(v->catalog, i, v->only))
+            running_ask(v->catalog, i, (struct running_access){.link = &asked, .logs_in = report});
+    return OK;
 }
 
 static void verify_close(struct verify *v)
@@ -329,17 +344,13 @@ static enum err verify_all(struct verify *v, const char *name)
 {
     const struct catalog *c = v->catalog;
     char size[PROGRESS_TEXT_MAX];
-    size_t only = CATALOG_NONE;
+    const size_t only = v->only;
     double seconds;
 
-    if (owner_name != NULL)
-        TRY(owners_find(c, owner_name, &only));
     verify_contents(v);
     seconds = progress_stop(&v->progress);
     for (size_t i = 0; i < c->owner_count; i++) {
-        if (c->owners[i].newest == NULL || (only != CATALOG_NONE && i != only))
-            continue;
-        if (only == CATALOG_NONE && c->owners[i].origin == CATALOG_DISCARDED)
+        if (!is_judged(c, i, only))
             continue;
         if (generations_check_undisputed(c, i) != OK) {
             printf("gap:owner %s: %s\n", c->owners[i].id, err_text());
@@ -347,7 +358,6 @@ static enum err verify_all(struct verify *v, const char *name)
         }
         if (c->log_damage == NULL && catalog_archives(c, i))
             verify_gaps(v, i);
-        recent_warn_of_silence(c, i);
         if (restore && strcmp(name, "latest") == 0)
             verify_restore(v, name, i);
     }
@@ -370,8 +380,6 @@ static enum err verify(const char **words, size_t count)
     if (!restore && (count > 1 || until_text != NULL || drill.scratch != NULL))
         return err_set(ERR_INVALID, "a backup's name, --until, --before and --scratch need --restore");
     e = verify_open(&v, words[0]);
-    if (e == OK && owner_name != NULL) /* before the long part */
-        e = owners_find(v.catalog, owner_name, &(size_t){0});
     if (e == OK) {
         progress_start(&v.progress);
         verify_files(&v, true);

@@ -387,17 +387,19 @@ static enum err moment_find(struct planning *p)
     return e;
 }
 
-/* The moment is complete, but the repository may know that it is not the last one. */
+/* The moment is complete, but the repository or a running node may know that it is not the last one. */
 static enum err handover_check(const struct planning *p)
 {
-    const struct question q = {.backup = p->backup, .until = p->plan->until, .node = p->node, .is_last = true};
+    struct question q = {.backup = p->backup, .until = p->plan->until, .node = p->node, .is_last = true};
     struct verdict v;
     enum err e;
 
+    if (!q.until.wanted) /* the backup is newer than the archive */
+        q = (struct question){.backup = p->backup, .until = until_time(p->backup->manifest.time_ms), .is_last = true};
+    if (!p->o->is_inspection)
+        running_ask(p->plan->catalog, p->owner, p->o->access);
     (void)verdict_at(p->judge, &q, &v);
     sources_free(&v.sources);
-    if (!p->o->is_inspection)
-        recent_warn_of_silence(p->c, p->owner);
     if (v.lacks.first != LACK_HANDOVER)
         return OK;
     e = err_set(ERR_INVALID, "%s", v.lacks.reason);
@@ -435,6 +437,7 @@ static enum err copy_check(const struct planning *p)
 
 static enum err choose(struct planning *p)
 {
+    const bool wants_last = (p->plan->until.latest || p->plan->until.time_ms == INT64_MAX) && p->plan->until.position == UINT64_MAX;
     enum err e;
 
     p->request = (struct owner_request){.catalog = p->c, .options = p->o, .until = &p->plan->until};
@@ -462,7 +465,7 @@ static enum err choose(struct planning *p)
     TRY(owner_choice_check_rivals(&p->request, p->owner));
     p->judge = judge_new(p->c, p->owner);
     e = moment_find(p);
-    if (e == OK && (p->plan->until.latest || p->plan->until.time_ms == INT64_MAX) && p->plan->until.position == UINT64_MAX)
+    if (e == OK && wants_last)
         e = handover_check(p);
     judge_free(p->judge);
     if (e == OK && p->plan->until.before_flush && p->plan->backup->cluster)

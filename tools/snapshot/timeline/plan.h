@@ -7,6 +7,7 @@
 #include "persistence/timeline/sources.h"
 #include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/timeline/owner_names.h"
+#include "tools/snapshot/timeline/running.h"
 #include "tools/snapshot/timeline/until_option.h"
 
 #define PLAN_ADDED_ROW(flag) \
@@ -23,6 +24,7 @@ struct plan_options {
     const char *until;                 /* as until_parse takes it; NULL: the backup as it is */
     const char *owner;                 /* NULL: the backup's, or the target's, or the only one */
     const struct link_options *target; /* the running node that is restored into; NULL: none */
+    struct running_access access;      /* to the owner's nodes, if its archive is overdue */
     size_t node;                       /* 1 to N: only this master is restored; 0: all */
     bool added_masters, abandoned_moves, allow_incomplete;
     bool is_inspection;          /* nobody will use the data, so it may be that of a copy (originals.h) */

@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/timestamp.h"
 #include "persistence/frame.h"
-#include "persistence/timeline/peers.h"
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/timeline/entry.h"
 
@@ -134,20 +133,11 @@ msec_t recent_round_of(const struct catalog_history *h)
     return clock_ms(CLOCK_REALTIME) < due_ms + RECENT_OVERDUE_MS ? due_ms : 0;
 }
 
-/* Whether the latest state of a server, group or shard is at the end of this history's archive, as far as the repository shows. */
-static bool is_present_end(const struct catalog *c, size_t history)
-{
-    const struct catalog_run *r = c->histories[history].last_run;
-
-    return catalog_is_end(c, history) && c->histories[history].superseded_ms == 0 && r->removed_ms == 0 && catalog_run_has_data(r) &&
-           (r->notes.changes.count == 0 || peers_time(r) == r->run.reached_ms);
-}
-
 static bool awaits_successor(const struct catalog *c)
 {
     for (size_t i = 0; i < c->history_count; i++)
-        if (is_present_end(c, i) && c->histories[i].last_run->notes.stepped_down &&
-            llabs(clock_ms(CLOCK_REALTIME) - c->histories[i].seen_ms) < SUCCESSOR_MS)
+        if (catalog_is_end(c, i) && catalog_ends_in_service(&c->histories[i]) && c->histories[i].last_run->notes.stepped_down &&
+            catalog_run_has_data(c->histories[i].last_run) && llabs(clock_ms(CLOCK_REALTIME) - c->histories[i].seen_ms) < SUCCESSOR_MS)
             return true;
     return false;
 }
@@ -163,25 +153,6 @@ enum err recent_read_catalog(struct stored r, struct catalog_options o, struct c
         catalog_free(*out);
         *out = NULL;
         clock_nap_ms(LOOK_MS);
-    }
-}
-
-void recent_warn_of_silence(const struct catalog *c, size_t owner)
-{
-    char time[TIMESTAMP_TEXT_MAX];
-
-    for (size_t i = 0; i < c->history_count; i++) {
-        const struct catalog_history *h = &c->histories[i];
-        bool has_stopped;
-
-        if (h->owner != owner || !is_present_end(c, i) || h->last_run->notes.stepped_down || h->last_run->replaced ||
-            recent_round_of(h) != 0)
-            continue;
-        if (archive_has_stopped(c->vfs, c->log_dir, &h->last_run->run, &has_stopped) != OK || !has_stopped) /* verify reports damage */
-            fprintf(stderr,
-                    "warning: a master of %s has not archived here since %s UTC, and has not stopped cleanly. If it or a successor is "
-                    "running, later writes cannot be restored from this repository\n",
-                    c->owners[owner].id, timestamp_format(h->last_run->run.reached_ms, time));
     }
 }
 

@@ -22,9 +22,6 @@ void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct 
 /* Like catalog_read_with. If a master has just handed over, this gives its successor a few seconds to archive. */
 enum err recent_read_catalog(struct stored r, struct catalog_options o, struct catalog **out) WARN_UNUSED;
 
-/* Prints a warning for each of an owner's archives that is overdue although its master has neither stopped cleanly nor handed over. */
-void recent_warn_of_silence(const struct catalog *c, size_t owner);
-
 /* When the master of a history should archive next; 0: it has never archived, has stepped down, or is overdue. */
 enum { RECENT_OVERDUE_MS = 15000 };
 msec_t recent_round_of(const struct catalog_history *h);

@@ -1,0 +1,138 @@
+"""An archive has stopped, and no node can tell the repository. The tool asks the running nodes, and a master reports it itself."""
+import shutil
+
+from harness.clones import serving_master
+from harness.cluster import Cluster
+from harness.cluster_tool import run, tool
+from harness.group import Group
+from harness.in_sync import ask, wait_in_sync
+from harness.moving_replicas import add_replica
+from harness.replicas import follow, wait_caught_up
+from harness.restore_verdicts import keys, refused, wait_restorable
+from harness.runner import equal, test, true
+from harness.server import Server, must, temporary_folder, wait_until
+from harness.snapshots import Repository, archived, archiving
+
+RUNNING = "is running and has not archived here"
+OVERDUE = "has not stopped cleanly"
+
+
+def verify(repository: Repository, *options: str, password: str | None = None) -> str:
+    return "".join(repository.start("verify", *options, password=password).communicate(timeout=60))
+
+
+def wait_gap(repository: Repository, master: Server, *options: str, password: str | None = None) -> None:
+    wait_until(lambda: "status:gap" in verify(repository, *options, password=password), 60, "verify finds the running master", 1)
+    true(f":{master.port} {RUNNING}" in (text := repository.run("verify", *options, password=password, status=1)), text)
+
+
+def archive_findings(node: Server) -> list[str]:
+    return [line for line in run("check", node.address).stdout.splitlines() if "has no archive" in line]
+
+
+@test("a successor without an archive is found by verify, restore and check, until the operator turns archiving off", seconds=240)
+def _() -> None:
+    repository = Repository()
+    with Group() as group:
+        old = group.master()
+        wait_in_sync(old, *(others := [node for node in group.nodes if node is not old]))
+        must(old, "CONFIG", "SET", "archive-repository", repository.path, "archive-interval", 1)
+        repository.backup(old)
+        must(old, "SET", "a", 1)
+        archived(old)
+        must(old, "SET", "a", 2)  # the replicas learn of the archive before this write
+        true(archive_findings(old), "check finds the cause beforehand")
+        old.kill()
+        must(new := serving_master(others), "SET", "b", 1)
+        equal(new.info("archive")["archive_restorable"], "0")
+        true(archive_findings(new), "check finds it although no running node has a repository")
+        wait_gap(repository, new)
+        for until in "--until=latest", "--until=all":
+            refused(repository, RUNNING, until)
+        equal(keys(repository, "--until=latest", "--allow-incomplete"), "a")
+        repository.backup(new)
+        wait_gap(repository, new)
+        old.start()
+        wait_in_sync(new, *(others := [node for node in group.nodes if node is not new]))
+        tool("config", new.address, "set", "archive-repository", "")
+        equal(archive_findings(new), [])
+        repository.run("verify")
+        must(new, "SET", "c", 1)
+        new.kill()
+        equal(serving_master(others).info("archive")["archive_restorable"], "-1")
+
+
+@test("a cluster's successor that cannot archive is found through another shard, also right after a backup", seconds=240)
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        old, *others = cluster.nodes
+        repository.backup(old)
+        must(old, "SET", "{b}1", 1)
+        archived(old, *others)
+        for node in others:  # so they cannot record the takeover
+            must(node, "CONFIG", "SET", "archive-repository", "")
+        repository.backup(old)
+        new = add_replica(cluster, old, cluster_node_timeout=3000, archive_repository=temporary_folder() + "/missing/backups")
+        wait_caught_up(new, old)
+        old.kill()
+        wait_until(lambda: ask(new, "SET", "{b}2", 1) == "OK", 60, "the replica takes writes")
+        wait_gap(repository, new)
+        refused(repository, RUNNING, "--until=latest")
+    true(OVERDUE in (text := repository.run("verify")), text)
+
+
+@test("only a named master with a password is logged in to, and it remembers its archive after a restart", seconds=240)
+def _() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as old, Server() as new:
+        follow(new, old)
+        wait_caught_up(new, old)
+        repository.backup(old)
+        must(old, "SET", "a", 1)
+        archived(old)
+        must(old, "SET", "a", 2)
+        wait_caught_up(new, old)
+        old.kill()
+        must(new, "REPLICAOF", "NO", "ONE")
+        must(new, "SET", "b", 1)
+        new.kill()
+        wait_restorable(new.start(), "0")
+        with new.connect() as c:
+            c.must("CONFIG", "SET", "requirepass", "secret")
+            wait_gap(repository, new, "--report", f"--port={new.port}", password="secret")
+            text = repository.run("restore", "--keys=*", "--until=latest", f"--port={new.port}", "latest", password="secret", status=1)
+            true(RUNNING in text, text)
+            c.must("CONFIG", "RESETSTAT")
+            true(OVERDUE in (text := repository.run("verify", password="secret")), text)
+            true(b"cmdstat_auth" not in c.must("INFO", "commandstats"), "an address from the repository gets no password")
+            c.must("CONFIG", "SET", "requirepass", "", "archive-repository", "")
+        new.kill()
+        equal(new.start().info("archive")["archive_restorable"], "-1")
+
+
+@test("an overdue archive is no fault in a copy of a working repository, or if its addresses have other servers", seconds=240)
+def _() -> None:
+    repository, copy = Repository(), Repository()
+    with Server(**archiving(repository)) as master, Server() as promoted:
+        follow(promoted, master)
+        wait_caught_up(promoted, master)
+        repository.backup(master)
+        must(master, "SET", "a", 1)
+        archived(master)
+        master.pause()
+        shutil.copytree(repository.path, copy.path)
+        master.resume()
+        must(promoted, "REPLICAOF", "NO", "ONE")
+        for node in master, promoted:
+            must(node, "SET", "b", 1)
+        wait_until(lambda: OVERDUE in copy.run("verify"), 60, "the copy is overdue", 1)
+        equal(keys(copy, "--until=latest"), "a")
+        promoted.kill()
+        master.kill()
+        shutil.rmtree(master.folder)
+        copy.run("restore", "--until=latest", "latest", master.folder)
+        master.options["archive-repository"] = ""
+        must(master.start(), "SET", "c", 1)
+        copy.run("verify")
+        equal((keys(copy, "--until=latest"), master.info("archive")["archive_restorable"]), ("a", "-1"))

@@ -1,0 +1,25 @@
+/*
+ * running.h - asks an owner's running nodes whether they have gone on without this repository.
+ *
+ * An archive that has stopped looks the same whether all machines are lost or a master runs on without archiving. Only the nodes can tell
+ * the two apart. What they say is added to the catalog, and the verdict decides.
+ *
+ * (1) No node is asked unless an archive is overdue.
+ * (2) A node counts only if its replication history continues the owner's. One that cannot be asked proves nothing.
+ * (3) An address that comes from the repository never gets a password.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_RUNNING_H
+#define CAIRN_TOOLS_SNAPSHOT_TIMELINE_RUNNING_H
+
+#include "persistence/timeline/catalog.h"
+#include "tools/cli/link_options.h"
+
+struct running_access {
+    const struct link_options *link; /* for TLS; may be NULL */
+    bool logs_in;                    /* the command logs in at that node and at the masters of its cluster or group anyway */
+};
+
+/* Sets `running_at` of the owner's histories, and warns of each overdue archive that remains unexplained. It takes about 10 s at most. */
+void running_ask(struct catalog *c, size_t owner, struct running_access access);
+
+#endif
