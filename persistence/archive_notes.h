@@ -76,6 +76,14 @@ static inline void archive_change_apply(const struct archive_change *change, uin
     memset(states + change->first, change->state, (size_t)change->last - change->first + 1);
 }
 
+/* The states after all the changes. */
+static inline void archive_changes_end(const struct archive_changes *c, uint8_t states[SLOTS])
+{
+    memset(states, ARCHIVE_SLOT_NONE, SLOTS);
+    for (size_t i = 0; i < c->count; i++)
+        archive_change_apply(&c->all[i], states);
+}
+
 /* The text, and back. ERR_CORRUPT: altered or cut. ERR_INVALID: of a later version. */
 void archive_notes_format(const struct archive_notes *n, struct buf *out);
 enum err archive_notes_parse(struct slice text, struct archive_notes *out) WARN_UNUSED;

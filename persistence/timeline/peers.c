@@ -60,10 +60,9 @@ static msec_t start_time(const struct catalog_run *r)
 msec_t peers_time(const struct catalog_run *r)
 {
     const struct archive_changes *changes = &r->notes.changes;
-    uint8_t states[SLOTS] = {0};
+    uint8_t states[SLOTS];
 
-    for (size_t i = 0; i < changes->count; i++)
-        archive_change_apply(&changes->all[i], states);
+    archive_changes_end(changes, states);
     for (unsigned slot = 0; slot < SLOTS; slot++)
         if (states[slot] != ARCHIVE_SLOT_NONE)
             return r->run.reached_ms;

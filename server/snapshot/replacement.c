@@ -9,11 +9,10 @@
 /* SLOTS: the run ends without any. */
 static unsigned first_slot_at_end(const struct catalog_run *r)
 {
-    uint8_t states[SLOTS] = {0};
+    uint8_t states[SLOTS];
     unsigned slot = 0;
 
-    for (size_t i = 0; i < r->notes.changes.count; i++)
-        archive_change_apply(&r->notes.changes.all[i], states);
+    archive_changes_end(&r->notes.changes, states);
     while (slot < SLOTS && states[slot] != ARCHIVE_SLOT_OWNED && states[slot] != ARCHIVE_SLOT_MIGRATING)
         slot++;
     return slot;
