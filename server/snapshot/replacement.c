@@ -32,7 +32,7 @@ static bool needs_record(struct slot_record *record, const struct catalog *c, co
     char successor[ARCHIVE_NODE_ID_BYTES + 1];
     unsigned slot;
 
-    if (h->last_run != r || r->replaced || r->notes.stepped_down || h->superseded_ms != 0 || !catalog_is_end(c, r->history))
+    if (h->last_run != r || r->replaced || r->notes.stepped_down || !catalog_ends_in_service(h) || !catalog_is_end(c, r->history))
         return false;
     slot = first_slot_at_end(r);
     return slot < SLOTS && slot_record_successor(record, r->notes.node, (slot_t)slot, successor) &&
