@@ -16,6 +16,7 @@
 
 enum { CATALOG_OWNER_ID_BYTES = 8 };
 enum { CATALOG_SILENCE_MS_MAX = 30000 }; /* beyond its archive-interval, for a master that still runs */
+enum { CATALOG_SUCCESSOR_MS = 10000 };   /* the time that a new master or owner of a slot gets to archive, which it does at once */
 
 struct catalog_history {
     char replid[HISTORY_ID_BYTES + 1];

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-enum { NEW_OWNER_MS = 10000, LATE_MS = 15 * 60 * 1000 };
+enum { LATE_MS = 15 * 60 * 1000 };
 
 #define NO_BACKUP "the repository has no backup that the archived log continues"
 
@@ -159,7 +159,7 @@ void ranges_free(struct ranges *r)
 static bool is_usual_end(const struct catalog *c, size_t owner, const struct range *last)
 {
     if (!lack_is_early_end(last->lack))
-        return last->lack == LACK_NO_OWNER && last->to_ms - last->from_ms < NEW_OWNER_MS;
+        return last->lack == LACK_NO_OWNER && last->to_ms - last->from_ms < CATALOG_SUCCESSOR_MS;
     for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++)
         if (r->shortened && c->histories[r->history].owner == owner && c->histories[r->history].seen_ms == last->to_ms)
             return true; /* its master has stepped down, and all its writes can be restored */
@@ -217,5 +217,5 @@ enum err ranges_check_present(const struct catalog *c, size_t owner)
 
 enum err ranges_check_running(const struct catalog *c, size_t owner, bool *settled)
 {
-    return end_check(c, owner, NEW_OWNER_MS, settled);
+    return end_check(c, owner, CATALOG_SUCCESSOR_MS, settled);
 }

@@ -174,7 +174,7 @@ static msec_t look(struct archive_audit *a)
     pthread_mutex_lock(&a->lock);
     a->has_news |= is_first_master && standby_returns != a->standby_returns;
     a->standby_returns = standby_returns;
-    if (masters_changed_ms != a->masters_changed_ms && began_ms - masters_changed_ms >= REPLACEMENT_WAIT_MS) {
+    if (masters_changed_ms != a->masters_changed_ms && began_ms - masters_changed_ms >= CATALOG_SUCCESSOR_MS) {
         a->has_news = true;
         a->masters_changed_ms = masters_changed_ms;
     }

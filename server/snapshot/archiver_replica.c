@@ -70,7 +70,7 @@ void archiver_watch_master(struct archiver *a, const char *repository)
         if (!link.link_up || h.ancestors_count == 0 || !began_with_takeover(h.replid))
             return;
         memcpy(a->followed_replid, h.replid, sizeof a->followed_replid);
-        a->watch_ms = clock_steady_ms() + REPLACEMENT_WAIT_MS;
+        a->watch_ms = clock_steady_ms() + CATALOG_SUCCESSOR_MS;
         a->watch_pause_ms = PAUSE_FIRST_MS;
     }
     if (a->watch_ms == 0 || clock_steady_ms() < a->watch_ms)

@@ -45,7 +45,7 @@ enum err replacement_record_others(struct slot_record *record, struct catalog *c
 
     if (own == CATALOG_NONE || c->log_damage != NULL || c->histories[own].superseded_ms != 0)
         return OK;
-    if (clock_steady_ms() - slot_record_masters_changed_ms(record) < REPLACEMENT_WAIT_MS || slot_record_in_doubt(record, &(msec_t){0}))
+    if (clock_steady_ms() - slot_record_masters_changed_ms(record) < CATALOG_SUCCESSOR_MS || slot_record_in_doubt(record, &(msec_t){0}))
         return OK;
     for (struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++) {
         if (c->histories[r->history].owner != c->histories[own].owner || !needs_record(record, c, r))

@@ -13,8 +13,6 @@
 #include "persistence/timeline/catalog.h"
 #include "server/snapshot/slot_record.h"
 
-enum { REPLACEMENT_WAIT_MS = 10000 }; /* a new master begins its run at once */
-
 /* For a master of a cluster with this history: records the takeovers in other shards, in the repository and in the catalog. */
 enum err replacement_record_others(struct slot_record *record, struct catalog *c, const char *replid) WARN_UNUSED;
 

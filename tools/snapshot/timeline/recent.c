@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { INTERVAL_S_OF_OLDER_VERSIONS = 60, LOOK_MS = 500, SUCCESSOR_MS = 10000, FLUSHES_APART_MS_MAX = 60000 };
+enum { INTERVAL_S_OF_OLDER_VERSIONS = 60, LOOK_MS = 500, FLUSHES_APART_MS_MAX = 60000 };
 
 /* ---- The entry ---- */
 
@@ -137,14 +137,14 @@ static bool awaits_successor(const struct catalog *c)
 {
     for (size_t i = 0; i < c->history_count; i++)
         if (catalog_is_end(c, i) && catalog_ends_in_service(&c->histories[i]) && c->histories[i].last_run->notes.stepped_down &&
-            catalog_run_has_data(c->histories[i].last_run) && llabs(clock_ms(CLOCK_REALTIME) - c->histories[i].seen_ms) < SUCCESSOR_MS)
+            catalog_run_has_data(c->histories[i].last_run) && llabs(clock_ms(CLOCK_REALTIME) - c->histories[i].seen_ms) < CATALOG_SUCCESSOR_MS)
             return true;
     return false;
 }
 
 enum err recent_read_catalog(struct stored r, struct catalog_options o, struct catalog **out)
 {
-    const msec_t deadline_ms = clock_steady_ms() + 2 * (msec_t)SUCCESSOR_MS; /* a rolling restart hands over again and again */
+    const msec_t deadline_ms = clock_steady_ms() + 2 * (msec_t)CATALOG_SUCCESSOR_MS; /* a rolling restart hands over again and again */
 
     for (;;) {
         TRY(catalog_read_with(r, o, out));
