@@ -30,7 +30,8 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
     TRY(catalog_frames(c, run, run->first, frame_count, progress));
     if (c->log_damage == NULL) /* which may say the same */
         TRY(catalog_check_notes(c, run));
-    TRY(archive_is_replaced(c->vfs, c->log_dir, &run->run, &(bool){false}));
+    if (c->histories[run->history].last_run != run || !catalog_is_end(c, run->history)) /* the catalog has read the others */
+        TRY(archive_is_replaced(c->vfs, c->log_dir, &run->run, &(bool){false}));
     return archive_has_stopped(c->vfs, c->log_dir, &run->run, &(bool){false});
 }
 
