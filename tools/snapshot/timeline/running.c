@@ -123,8 +123,10 @@ static size_t history_of(const struct catalog *c, const struct answer *info, lsn
 
 static bool archives_well(const struct answer *info, const struct catalog_run *last)
 {
+    const long long told_s = info_number(info, "archive_interval_seconds"); /* older versions do not tell it */
+
     return info_is(info, "archive_enabled", "1") && info_is(info, "archive_last_error", "") && !info_is(info, "archive_restorable", "0") &&
-           info_number(info, "archive_lag_seconds") <= last->notes.interval_s + (long long)RECENT_OVERDUE_MS / 1000;
+           info_number(info, "archive_lag_seconds") <= (told_s > 0 ? told_s : last->notes.interval_s) + RECENT_OVERDUE_MS / 1000;
 }
 
 /* The operator has turned archiving off, and has gone on with backups alone. */
