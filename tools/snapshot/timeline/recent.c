@@ -135,10 +135,13 @@ msec_t recent_round_of(const struct catalog_history *h)
 
 static bool awaits_successor(const struct catalog *c)
 {
-    for (size_t i = 0; i < c->history_count; i++)
-        if (catalog_is_end(c, i) && catalog_ends_in_service(&c->histories[i]) && c->histories[i].last_run->notes.stepped_down &&
-            catalog_run_has_data(c->histories[i].last_run) && llabs(clock_ms(CLOCK_REALTIME) - c->histories[i].seen_ms) < CATALOG_SUCCESSOR_MS)
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+
+        if (catalog_is_end(c, i) && catalog_ends_in_service(h) && catalog_run_has_data(h->last_run) && h->last_run->notes.stepped_down &&
+            llabs(clock_ms(CLOCK_REALTIME) - h->seen_ms) < CATALOG_SUCCESSOR_MS)
             return true;
+    }
     return false;
 }
 
