@@ -54,7 +54,7 @@ def _() -> None:
         wait_gap(repository, new)
         old.start()
         wait_in_sync(new, *(others := [node for node in group.nodes if node is not new]))
-        tool("config", new.address, "set", "archive-repository", "")
+        tool("config", new.address, "set", "archive-repository", "", "--no-save")
         equal(archive_findings(new), [])
         repository.run("verify")
         must(new, "SET", "c", 1)
