@@ -178,7 +178,7 @@ static void learn_node(struct cluster *c, struct node *sender, const struct code
     node_set_address(c, n, g->ip, g->port, g->second_port, g->bus_port);
     n->joined = c->bus->last_joined = c->now;
     n->was_met = !node_has(sender, CODEC_FEATURE_IDENTITY);
-    n->identity.is_hearsay = true;
+    n->identity.is_newcomer = true;
     action_log(c, LOG_VERBOSE, "Node %.40s (%s:%u) learnt from gossip of %.40s", n->id, n->ip, n->port, sender->id);
 }
 

@@ -114,13 +114,22 @@ static bool remembers_foreign_start(const struct cluster *c, const struct identi
            !identity_has_bug(c, IDENTITY_BUG_OWN_STARTS_IGNORED);
 }
 
+static bool knows_later_epoch(const struct cluster *c, const struct codec_header *h)
+{
+    bool is_greatest = true;
+
+    for (size_t i = 0; i < c->node_count; i++)
+        is_greatest &= h->config_epoch > c->nodes[i]->config_epoch;
+    return is_greatest || h->current_epoch > c->current_epoch;
+}
+
 /* Whether the process has gone on from a copy of its node's directory. A mere snapshot is behind in everything that it knows. */
 static bool has_diverged(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
 {
     if (identity_has_bug(c, IDENTITY_BUG_PEER_STARTS_IGNORED))
         return false;
     if (watermark_is_behind(&note->own, &n->identity.highest))
-        return knows_later_state(c, note) || h->current_epoch > c->current_epoch;
+        return knows_later_state(c, note) || knows_later_epoch(c, h);
     return version_leaps_skip(note->leaps, &n->identity.highest);
 }
 
@@ -130,7 +139,7 @@ static bool is_unverifiable(const struct cluster *c, const struct node *n, const
     if (h->generation != c->generation || identity_has_bug(c, IDENTITY_BUG_UNVERIFIED_TRUSTED))
         return false;
     if (n->identity.highest.version == 0)
-        return n->identity.is_hearsay && note->leaps.size > 0;
+        return n->identity.is_newcomer && note->leaps.size > 0;
     return version_leaps_begin_after(note->leaps, &n->identity.highest);
 }
 
@@ -149,7 +158,7 @@ static bool may_be_of_cloned_cluster(const struct cluster *c, const struct node 
     if (cluster_is_group(c) || has_same_address(c, n, l, h) || (l->identity.run != 0 && l->identity.run == n->identity.note.run))
         return false;
     if (note->run == 0)
-        return l->identity.is_capable && (n->identity.highest.version != 0 || n->identity.is_hearsay);
+        return l->identity.is_capable && (n->identity.highest.version != 0 || n->identity.is_newcomer);
     return remembers_foreign_start(c, note) || has_diverged(c, n, h, note) || is_unverifiable(c, n, h, note);
 }
 

@@ -9,7 +9,7 @@
  * one of them knows that the node went on elsewhere after this copy of its directory was made.
  *
  * A node that starts has yet to make its leap, and any later version may be that of a start which a rollback has erased. But no such start
- * happened while its last process was still running, so it saves that time too.
+ * happened while its last process was still running, so it saves that time too, or since this process has begun.
  */
 #include "cluster/identity/version_leaps.h"
 
@@ -52,7 +52,9 @@ bool version_leaps_is_foreign(const struct cluster *c, uint64_t version)
     for (const struct version_leap *leap = s->leaps; leap < s->leaps + s->leap_count; leap++)
         if (leap->from.version + SAVES_MAX < version && version < leap->to)
             return true;
-    return version > c->conf_version + SAVES_MAX && (c->is_confirmed || version < (uint64_t)s->ran_until * VERSIONS_PER_MS);
+    if (version <= c->conf_version + SAVES_MAX)
+        return false;
+    return c->is_confirmed || version < (uint64_t)s->ran_until * VERSIONS_PER_MS || version > (uint64_t)s->began * VERSIONS_PER_MS;
 }
 
 unsigned version_leaps_write(const struct cluster *c, uint64_t remembered_version, struct buf *message)

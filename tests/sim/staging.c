@@ -28,6 +28,7 @@ struct staging {
     bool is_watched;        /* production is checked after each step */
     unsigned victim;        /* the original that is down when the clones appear */
     bool lists_production;  /* the list of the victim's clone names the other originals */
+    bool stops_early;       /* it stops before it is cloned, so only what its clone knows of the others can give that away */
     bool took_old_copy;     /* a group has taken that clone for an old copy, which may catch up and take the victim's place */
     uint64_t production_at; /* production has no reason to reach this epoch or term */
     uint64_t logs[MACHINES], promises[MACHINES];
@@ -247,6 +248,12 @@ static bool can_tell(const struct staging *s, unsigned machine, bool clones_run)
     return core_of(s, machine) != NULL && (clones_run || node_find(core_of(s, machine), world_node(s->world, s->victim)->id) != NULL);
 }
 
+/* If production has had no quorum since the images were taken, a node that starts cannot know that the clones are not its successors. */
+static bool may_restart(const struct staging *s, unsigned machine)
+{
+    return !s->stops_early || identity_is_confirmed(core_of(s, machine));
+}
+
 static void introduce_clone(struct staging *s, unsigned sleeper)
 {
     const unsigned clone = CLONES + s->victim;
@@ -261,7 +268,7 @@ static void introduce_clone(struct staging *s, unsigned sleeper)
     for (unsigned round = 0; round < CHANGES_MAX; round++) {
         const unsigned machine = round == 0 && sleeper != NOBODY ? sleeper : below(s, 3) == 0 ? NEWCOMER : below(s, s->layout.nodes);
 
-        if (machine == sleeper || (core_of(s, machine) != NULL && below(s, 3) == 0))
+        if (machine == sleeper || (core_of(s, machine) != NULL && below(s, 3) == 0 && may_restart(s, machine)))
             world_restart(s->world, machine);
         if (!s->is_group && can_tell(s, machine, clones_run && machine != NEWCOMER)) {
             if (below(s, 2) == 0)
@@ -309,8 +316,7 @@ static void play(struct staging *s)
 {
     const unsigned other = (s->victim + 1 + below(s, s->layout.nodes - 1)) % s->layout.nodes;
     const unsigned arrival = s->is_group ? 0 : below(s, 3); /* of the newcomer: never, before or after the victim stops */
-    /* If the victim stops before it is cloned, only what its clone knows of the others can give it away. */
-    const bool stops_early = !s->is_group && below(s, 4) == 0;
+    const bool stops_early = s->stops_early = !s->is_group && below(s, 4) == 0;
     const unsigned sleeper = !stops_early && below(s, 3) == 0 ? other : NOBODY; /* it is down while its clone restarts */
 
     for (unsigned i = s->layout.nodes; i < MACHINES; i++)
