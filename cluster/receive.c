@@ -104,6 +104,12 @@ static void apply_update(struct cluster *c, const struct codec_update *u)
 
 /* ---- PING, PONG, MEET ---- */
 
+/* Any node answers a stranger. One that has forgotten this master would not tell it of its successor, so that answer is no lease (L1). */
+static bool renews_lease(const struct cluster *c, const struct identity_note *note)
+{
+    return !node_is_voter(c->myself) || note->run == 0 || note->addressee == identity_note_addressee(c->myself->id);
+}
+
 static void apply_pong(struct cluster *c, struct incoming *in)
 {
     struct link *l = link_find(c, in->link);
@@ -121,7 +127,7 @@ static void apply_pong(struct cluster *c, struct incoming *in)
         l->unanswered--;
     n->pong_received = n->answered = c->now;
     n->ping_sent = 0;
-    if (l->asked > n->heard_us)
+    if (l->asked > n->heard_us && renews_lease(c, &in->identity))
         n->heard_us = l->asked;
     ballot_on_pong(c, n, &in->h, in->ext.lost_since, l->asked);
     l->asked = 0;

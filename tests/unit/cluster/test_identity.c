@@ -362,6 +362,21 @@ START_TEST(removal__reaches_a_node_that_was_down_and_ends_with_a_meet)
 }
 END_TEST
 
+START_TEST(removal__stops_a_master_whether_it_is_running_or_returns_later)
+{
+    if (_i == 1)
+        world_lose(s.world, EAST, WORLD_KILLED);
+    sites_command_on(&s, EAST + 1, CLUSTER_CMD_FORGET, EAST);
+    sites_run(&s, SITES_SETTLE_MS);
+    if (_i == 1)
+        world_restart(s.world, EAST);
+    for (msec_t waited_ms = 0; waited_ms < SITES_SETTLE_MS; waited_ms += CLUSTER_TICK_MS) {
+        ck_assert(!serves(EAST));
+        sites_run(&s, CLUSTER_TICK_MS);
+    }
+}
+END_TEST
+
 START_TEST(removal__is_not_undone_by_meeting_a_region_that_was_promoted)
 {
     sites_cut(&s);
@@ -537,6 +552,7 @@ int main(void)
     tcase_add_loop_test(tests, only_master__gives_up_its_own_writes_only_if_they_are_recent_or_fewer, 0,
                         sizeof absences / sizeof *absences);
     tcase_add_test(tests, removal__reaches_a_node_that_was_down_and_ends_with_a_meet);
+    tcase_add_loop_test(tests, removal__stops_a_master_whether_it_is_running_or_returns_later, 0, 2);
     tcase_add_test(tests, removal__is_not_undone_by_meeting_a_region_that_was_promoted);
     tcase_add_test(tests, removal__by_a_standby_that_was_cut_off_costs_the_active_region_no_node);
     tcase_add_test(tests, removal__keeps_the_newest_entries_of_a_full_list);
