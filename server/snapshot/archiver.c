@@ -334,6 +334,13 @@ static bool is_due(const struct archiver *a)
            (a->run.replid[0] != '\0' && wal_tail(node_wal(a->node)) - a->run.reached > PART_BYTES);
 }
 
+/* Without the record, a restore after a reboot merely waits longer, and the tool warns that the archive is overdue. */
+static void record_stop(struct archiver *a)
+{
+    if (a->run.replid[0] != '\0' && archive_save_stop(a->place.vfs, a->place.dir, &a->run) != OK)
+        log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
+}
+
 static void look(struct archiver *a, bool at_once)
 {
     const unsigned settings = atomic_load(&a->settings_changed);
@@ -344,6 +351,8 @@ static void look(struct archiver *a, bool at_once)
     if (repository[0] == '\0' || !is_master(a) || node_loading(a->node, NULL)) {
         if (repository[0] != '\0' && a->run.replid[0] != '\0')
             step_down(a, repository);
+        if (repository[0] == '\0') /* the operator has turned archiving off */
+            record_stop(a);
         rest(a);
         slot_record_forget(record_of(a));
         if (settings != atomic_load(&a->settings_tried))
@@ -368,13 +377,6 @@ static void look(struct archiver *a, bool at_once)
     if (e != ERR_AGAIN)
         atomic_store(&a->settings_tried, settings);
     buf_free(&path);
-}
-
-/* Without the record, a restore after a reboot merely waits longer. */
-static void record_stop(struct archiver *a)
-{
-    if (a->run.replid[0] != '\0' && archive_save_stop(a->place.vfs, a->place.dir, &a->run) != OK)
-        log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
 static void run(void *context)

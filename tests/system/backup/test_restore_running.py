@@ -62,6 +62,25 @@ def _() -> None:
         equal(serving_master(others).info("archive")["archive_restorable"], "-1")
 
 
+@test("after archiving is turned off, verify is silent, and the latest state is the backup's once the server is gone", seconds=240)
+def _() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as server:
+        repository.backup(server)
+        must(server, "SET", "a", 1)
+        archived(server)
+        must(server, "CONFIG", "SET", "archive-repository", "")
+        must(server, "SET", "b", 1)
+        wait_gap(repository, server)
+        repository.backup(server)
+        must(server, "SET", "c", 1)
+        true("status:ok" in (text := verify(repository)) and "warning" not in text, text)
+        refused(repository, RUNNING, "--until=latest")
+        server.kill()
+        text = repository.run("restore", "--until=latest", "latest", temporary_folder() + "/restored")
+        true("after the backup of" in text and "warning" not in text, text)
+
+
 @test("a cluster's successor that cannot archive is found through another shard, also right after a backup", seconds=240)
 def _() -> None:
     repository = Repository()

@@ -170,7 +170,7 @@ static enum err verify_open(struct verify *v, const char *path)
         TRY(owners_find(v->catalog, owner_name, &v->only));
     for (size_t i = 0; i < v->catalog->owner_count; i++)
         if (is_judged(v->catalog, i, v->only))
-            running_ask(v->catalog, i, (struct running_access){.link = &asked, .logs_in = report});
+            running_ask(v->catalog, i, (struct running_access){.link = &asked, .logs_in = report, .accepts_backups = true});
     return OK;
 }
 

@@ -380,6 +380,8 @@ static enum err moment_find(struct planning *p)
 
         if (s->ends_early)
             printf("slots that were being moved key by key are restored as of %s UTC\n", timestamp_format(s->until.time_ms, time));
+        else if (p->c->histories[s->history].last_run->run.reached_ms < plan->backup->time_ms)
+            printf("node %zu: nothing was archived after the backup of %s UTC\n", i + 1, timestamp_format(plan->backup->time_ms, time));
         else
             printf("node %zu: the log was archived until %s UTC\n", i + 1,
                    timestamp_format(p->c->histories[s->history].last_run->run.reached_ms, time));

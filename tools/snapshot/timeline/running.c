@@ -31,6 +31,7 @@ struct search {
     size_t owner;
     struct silence *silences;
     size_t count;
+    bool accepts_backups;
     msec_t deadline_ms;
     struct buf asked; /* the addresses, each between two line ends */
 };
@@ -168,7 +169,7 @@ static bool node_judge(struct search *s, const struct answer *info, const char *
             continue;
         if (archives_well(info, last)) {
             silence->is_archived_elsewhere = true;
-        } else if (has_more_log(&c->histories[history], end, info) && !needs_no_archive(info, last)) {
+        } else if (has_more_log(&c->histories[history], end, info) && !(s->accepts_backups && needs_no_archive(info, last))) {
             snprintf(silence->master, sizeof silence->master, "%s", address);
             silence->master_history = history;
         }
@@ -299,7 +300,8 @@ static void history_mark(struct catalog_history *h, const char *master)
 
 void running_ask(struct catalog *c, size_t owner, struct running_access access)
 {
-    struct search s = {.catalog = c, .owner = owner, .deadline_ms = clock_steady_ms() + SEARCH_MS_MAX};
+    struct search s = {
+        .catalog = c, .owner = owner, .accepts_backups = access.accepts_backups, .deadline_ms = clock_steady_ms() + SEARCH_MS_MAX};
     struct link_options o = access.link != NULL ? *access.link : (struct link_options){.host = NULL};
 
     silences_find(&s);

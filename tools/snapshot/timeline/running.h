@@ -17,6 +17,7 @@
 struct running_access {
     const struct link_options *link; /* for TLS; may be NULL */
     bool logs_in;                    /* the command logs in at that node and at the masters of its cluster or group anyway */
+    bool accepts_backups;            /* an operator may have chosen backups without an archive; a restore still lacks the later writes */
 };
 
 /* Sets `running_at` of the owner's histories, and warns of each overdue archive that remains unexplained. It takes about 10 s at most. */
