@@ -1,9 +1,10 @@
 /*
  * census.c - two rounds of calls: the seeds name the members, and then every node reports on itself.
  *
- * (1) Only seeds and candidates send their list of nodes, so the traffic grows linearly with the cluster.
+ * (1) Only seeds, candidates and nodes that the seed has lost send their list of nodes, so the traffic grows linearly with the cluster.
  * (2) An address is not an identity. A member counts as silent if another node answers at its address.
  * (3) So does a node of production if the seed is in a rehearsal, and the reverse. No job can therefore reach from one into the other.
+ * (4) So does a node that follows other processes with the members' IDs. Clones of some machines still list the rest of production.
  */
 #include "cluster/admin/census.h"
 
@@ -176,6 +177,11 @@ static enum err choose_seed(const struct admin *a, const struct census_options *
 
 /* ---- The reports ---- */
 
+static bool is_out_of_touch(const struct node_row *row)
+{
+    return row->is_disconnected || row->is_suspected || row->is_failed;
+}
+
 static void prepare(const struct census *c, const struct census_options *o, const struct census_node *n, struct net_call *call)
 {
     *call = (struct net_call){.to = n->endpoint, .timeout_ms = timeout_of(o), .login_is_optional = !n->is_member};
@@ -191,7 +197,7 @@ static void prepare(const struct census *c, const struct census_options *o, cons
     NET_CALL_ADD(call, "CLUSTER", "GETSLOTMIGRATIONS");
     if (!o->restricted)
         NET_CALL_ADD(call, "CLUSTER", "MYID");
-    if (!o->restricted && !n->is_member)
+    if (!o->restricted && (!n->is_member || is_out_of_touch(&n->row)))
         NET_CALL_ADD(call, "CLUSTER", "NODES");
 }
 
@@ -209,10 +215,32 @@ static void read_own_row(const struct census *c, struct census_node *n, struct s
     free(t);
 }
 
+/* Rule 4. Finds a member that the seed reaches at one address, and the node with this list at another. */
+static bool find_twin(const struct census *c, struct slice nodes, struct net_endpoint *out)
+{
+    struct node_table *t = xcalloc(1, sizeof *t);
+    const bool is_read = node_table_read_nodes(t, nodes) == OK;
+    bool is_found = false;
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && is_read && !is_found; n++) {
+        const struct node_row *own = &n->row, *other = n->is_member ? node_table_find(t, own->id) : NULL;
+
+        is_found = other != NULL && !other->is_myself && !is_out_of_touch(own) && !is_out_of_touch(other) && !own->is_standby &&
+                   own->endpoint.host[0] != '\0' &&
+                   (strcmp(own->endpoint.host, other->endpoint.host) != 0 || own->bus_port != other->bus_port);
+        if (is_found)
+            *out = other->endpoint;
+    }
+    node_table_fini(t);
+    free(t);
+    return is_found;
+}
+
 static void read_report(const struct census *c, const struct census_options *o, struct census_node *n, struct net_call *call)
 {
     const struct slice info = bulk_of(call, ASK_INFO);
     const struct slice id = bulk_of(call, ASK_ID).size > 0 ? bulk_of(call, ASK_ID) : info_text_field(info, "node_id");
+    struct net_endpoint twin;
 
     if (info.size == 0) {
         info_text_copy(n->problem, sizeof n->problem, slice_str(call->error != OK ? call->problem : answer_text(net_call_reply(call, 0))));
@@ -229,6 +257,12 @@ static void read_report(const struct census *c, const struct census_options *o, 
     }
     if (info_text_is(info, "region_rehearsal", "1") != c->is_rehearsal && !o->crosses_rehearsal) {
         snprintf(n->problem, sizeof n->problem, "%s", c->is_rehearsal ? "it is not part of the rehearsal" : "it is in a rehearsal");
+        return;
+    }
+    n->has_twins = n->is_member && !n->row.is_standby && find_twin(c, bulk_of(call, ASK_NODES), &twin);
+    if (n->has_twins) {
+        snprintf(n->problem, sizeof n->problem, "it belongs to another cluster with the same node IDs, which includes %.100s:%u", twin.host,
+                 twin.port);
         return;
     }
     if (!n->is_member)

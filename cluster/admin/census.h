@@ -29,6 +29,7 @@ struct census_node {
     struct node_row row;          /* as the seed lists it, or as a candidate lists itself */
     bool is_member;               /* the seed lists it */
     bool knows_only_strangers;    /* a candidate that knows other nodes, but no member */
+    bool has_twins;               /* it follows other processes with the members' IDs, and counts as silent */
 
     bool answered;
     char problem[NET_CALL_PROBLEM_SIZE]; /* why it has not answered */

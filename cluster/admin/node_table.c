@@ -134,6 +134,7 @@ static enum err read_line(struct node_table *t, struct slice line)
     row.has_lost_address = info_text_lists(fields[FLAGS], "noaddr");
     row.is_failed = info_text_lists(fields[FLAGS], "fail") || row.has_lost_address;
     (void)num_parse_u64(fields[slice_is(fields[PING], "0") ? PONG : PING], &row.silent_since_ms);
+    row.is_disconnected = slice_is(fields[LINK], "disconnected");
     row.is_suspected = info_text_lists(fields[FLAGS], "fail?");
     row.never_fails_over = info_text_lists(fields[FLAGS], "nofailover");
     TRY(add_row(t, &row));

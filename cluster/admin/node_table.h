@@ -18,6 +18,7 @@ struct node_row {
     unsigned slot_count;
     uint64_t silent_since_ms; /* the Unix time of its last PONG, or of an unanswered PING after that */
     bool has_lost_address;    /* another node has answered there */
+    bool is_disconnected;     /* there is no bus link to it; known only from CLUSTER NODES */
     bool is_myself, is_master, is_witness, is_standby, is_failed, is_suspected, is_in_sync, never_fails_over, has_open_slots;
 };
 

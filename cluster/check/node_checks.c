@@ -22,11 +22,15 @@ void check_silent_nodes(struct inspection *in)
     static const struct advice dead = {FINDING_CRITICAL, "Start the node. If it is gone for good, run `cairn-cluster replace`."};
     static const struct advice silent = {FINDING_CRITICAL, "Start the node, or repair the network to its client port."};
     static const struct advice refused = {FINDING_UNKNOWN, "Use a user who has the same password on all nodes, and may run `INFO`."};
+    static const struct advice foreign = {FINDING_CRITICAL,
+                                          "Keep the two clusters apart, and run `cairn-cluster remove` for the node here."};
 
     for (const struct inspected *n = in->nodes; n < in->end; n++) {
         if (n->seen->answered || (n->seen->row.is_standby && !refuses_user(n->seen)))
             continue;
-        if (n->seen->row.is_failed)
+        if (n->seen->has_twins)
+            inspection_report(in, n, foreign, "The node is out of reach: %s", n->seen->problem);
+        else if (n->seen->row.is_failed)
             inspection_report(in, n, dead, "The node is down: %s", n->seen->problem);
         else if (refuses_user(n->seen))
             inspection_report(in, n, refused, "The node refuses this user: %s", n->seen->problem);

@@ -137,6 +137,14 @@ def node_of_cloned_group() -> None:
             equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
 
 
+def readdress(clone: Server, nodes: list[Server], clones: list[Server]) -> None:
+    """Replaces the addresses of the nodes in the clone's nodes.conf by those of their clones."""
+    text = (saved := Path(clone.folder, "nodes.conf")).read_text()
+    for node, its_clone in zip(nodes, clones):
+        text = text.replace(f":{node.port}@{node.port + 10000}", f":{its_clone.port}@{its_clone.port + 10000}")
+    saved.write_text(text)
+
+
 def master_of_cloned_cluster(nodes: list[Server]) -> tuple[Server, Server]:
     """Runs clones of all nodes as a cluster of their own, through a failover. Returns their stopped master, and its original."""
     options = {"sync_replication": nodes[0].options["sync_replication"], "cluster_secret": "the-secret-of-the-clones"}
@@ -145,10 +153,7 @@ def master_of_cloned_cluster(nodes: list[Server]) -> tuple[Server, Server]:
     clones = [Server(cluster=True, folder=snapshot_of(node), **options) for node in nodes]
     with contextlib.ExitStack() as stack:
         for clone in clones:
-            text = (saved := Path(clone.folder, "nodes.conf")).read_text()
-            for node, its_clone in zip(nodes, clones):
-                text = text.replace(f":{node.port}@{node.port + 10000}", f":{its_clone.port}@{its_clone.port + 10000}")
-            saved.write_text(text)
+            readdress(clone, nodes, clones)
             stack.callback(clone.start().kill)
         replica = next(clone for clone in clones[1:] if clone is not serving_master(clones))
         wait_until(lambda: ask(replica, "CLUSTER", "FAILOVER") and field(replica, "role") == "master", 60, "a clone takes over", 1)
@@ -205,6 +210,28 @@ def late_replica_and_cloned_cluster() -> None:
                 true(clone.address not in ask(late, "CLUSTER", "NODES"), "no client is sent to the clone")
             wait_field(late, "master_port", str(original.start().port))
             equal(ask(serving_master([original]), "GET", "key"), "production")
+
+
+@test("cairn-cluster, pointed at clones of some machines, leaves the other nodes of production alone", seconds=240)
+def tool_on_partial_clone() -> None:
+    with shard(3, False, cluster_secret="the-secret-of-production") as nodes:
+        master, cloned, left = nodes
+        must(master, "SET", "key", "production")
+        wait_until(lambda: must(left, "DBSIZE") == 1, 60, "the replica has the key")
+        options = {"cluster_secret": "the-secret-of-the-clones", "cluster_node_timeout": 1000}
+        clones = [Server(cluster=True, folder=snapshot_of(node), **options) for node in (master, cloned)]
+        with contextlib.ExitStack() as stack:
+            for clone in clones:
+                readdress(clone, [master, cloned], clones)
+                stack.callback(clone.start().kill)
+            left_id, staging = field(left, "node_id"), serving_master(clones)
+            wait_until(lambda: re.search(rf"{left_id} \S+ slave,fail ", ask(staging, "CLUSTER", "NODES")), 60, "the clones miss the node")
+            true("another cluster with the same node IDs" in (text := tool("check", staging.address, status=1)), text)
+            tool("config", staging.address, "set", "maxclients", 777, "--no-save", status=1)
+            tool("remove", staging.address, left_id, "--force")
+            true(left_id not in ask(staging, "CLUSTER", "NODES"), "the clones have forgotten the node")
+        equal((field(left, "node_id"), must(left, "DBSIZE"), field(left, "master_link_status")), (left_id, 1, "up"))
+        true(must(left, "CONFIG", "GET", "maxclients")[1] != b"777", "the node keeps its settings")
 
 
 @test("add does not take an image of a stopped node for that node if its list has both")
