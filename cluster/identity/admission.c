@@ -133,14 +133,31 @@ static bool has_diverged(const struct cluster *c, const struct node *n, const st
     return version_leaps_skip(note->leaps, &n->identity.highest);
 }
 
+/* Whether this node is in touch with the cluster without n, or may soon be. The others would then tell it where n really is. */
+static bool expects_gossip(const struct cluster *c, const struct node *n)
+{
+    unsigned peers = 0, voters = node_is_voter(c->myself);
+
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *other = c->nodes[i];
+        const bool answers = other != n && identity_has_admitted(c, other) && !node_is(other, NODE_PFAIL | NODE_FAIL);
+
+        peers += answers;
+        voters += answers && node_is_voter(other);
+    }
+    if (c->now - c->identity->began < c->config.node_timeout_ms)
+        return true;
+    return peers > 0 && (voters >= node_quorum(c) || node_voters(c) == node_is_voter(n)); /* n may be the only master */
+}
+
 /* Every clone has made a leap. A node of another generation must be heard, or both regions could stay active. */
 static bool is_unverifiable(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
 {
     if (h->generation != c->generation || identity_has_bug(c, IDENTITY_BUG_UNVERIFIED_TRUSTED))
         return false;
     if (n->identity.highest.version == 0)
-        return n->identity.is_newcomer && note->leaps.size > 0;
-    return version_leaps_begin_after(note->leaps, &n->identity.highest);
+        return n->identity.is_newcomer && note->leaps.size > 0 && expects_gossip(c, n);
+    return version_leaps_begin_after(c, note->leaps, &n->identity.highest) && expects_gossip(c, n);
 }
 
 /* Rule 11. If either node has really gone back in time, the process at the listed address says so when this node dials it. */

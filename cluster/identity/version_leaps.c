@@ -45,6 +45,14 @@ void version_leaps_make(struct cluster *c)
         remember(c->identity, (struct version_leap){from, c->conf_version});
 }
 
+/* Whether a start with this version happened between the last confirmed process of this node and the present one. */
+static bool was_down_at(const struct cluster *c, uint64_t version)
+{
+    const struct identity_state *s = c->identity;
+
+    return (uint64_t)s->ran_until * VERSIONS_PER_MS <= version && version <= (uint64_t)s->began * VERSIONS_PER_MS;
+}
+
 bool version_leaps_is_foreign(const struct cluster *c, uint64_t version)
 {
     const struct identity_state *s = c->identity;
@@ -52,9 +60,7 @@ bool version_leaps_is_foreign(const struct cluster *c, uint64_t version)
     for (const struct version_leap *leap = s->leaps; leap < s->leaps + s->leap_count; leap++)
         if (leap->from.version + SAVES_MAX < version && version < leap->to)
             return true;
-    if (version <= c->conf_version + SAVES_MAX)
-        return false;
-    return c->is_confirmed || version < (uint64_t)s->ran_until * VERSIONS_PER_MS || version > (uint64_t)s->began * VERSIONS_PER_MS;
+    return version > c->conf_version + SAVES_MAX && (c->is_confirmed || !was_down_at(c, version));
 }
 
 unsigned version_leaps_write(const struct cluster *c, uint64_t remembered_version, struct buf *message)
@@ -81,18 +87,19 @@ bool version_leaps_skip(struct slice extension, const struct watermark *remember
     return false;
 }
 
-bool version_leaps_begin_after(struct slice extension, const struct watermark *remembered)
+bool version_leaps_begin_after(const struct cluster *c, struct slice extension, const struct watermark *remembered)
 {
     struct version_leap leaps[VERSION_LEAPS_MAX];
 
-    return identity_leaps_read(extension, leaps) == VERSION_LEAPS_MAX && remembered->version + SAVES_MAX < leaps[0].from.version;
+    return identity_leaps_read(extension, leaps) == VERSION_LEAPS_MAX && remembered->version + SAVES_MAX < leaps[0].from.version &&
+           (c->identity->ran_until == 0 || !was_down_at(c, leaps[0].to));
 }
 
 void identity_print_running_time(const struct cluster *c, struct buf *out)
 {
     const msec_t time_ms = c->is_confirmed ? c->now : c->identity->ran_until;
 
-    if (time_ms > 0 && !cluster_is_group(c) && c->node_count > 1)
+    if (time_ms > 0 && c->node_count > 1)
         buf_append_format(out, " " RAN_UNTIL " %lld", (long long)time_ms);
 }
 

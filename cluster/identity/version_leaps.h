@@ -18,8 +18,8 @@ unsigned version_leaps_write(const struct cluster *c, uint64_t remembered_versio
 /* Whether the process that has sent these leaps never had the state that this node remembers of it. */
 bool version_leaps_skip(struct slice extension, const struct watermark *remembered);
 
-/* Whether that process has started so often since this state that its leaps no longer tell. */
-bool version_leaps_begin_after(struct slice extension, const struct watermark *remembered);
+/* Whether that process has started so often since this state that its leaps no longer tell, although this node was running. */
+bool version_leaps_begin_after(const struct cluster *c, struct slice extension, const struct watermark *remembered);
 
 /* The variables in nodes.conf. The loaders return false for any other, and the second one takes only the running time. */
 void version_leaps_print(const struct cluster *c, struct buf *out);

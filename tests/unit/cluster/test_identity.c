@@ -221,6 +221,36 @@ START_TEST(moved_node__that_knows_other_starts_does_not_make_starting_peers_thin
 }
 END_TEST
 
+START_TEST(absent_node__rejoins_peers_that_have_all_moved_and_restarted_more_often_than_their_leaps_record)
+{
+    static const unsigned moves[][2] = {{EAST, EAST_EXTRA}, {EAST + 1, WEST_EXTRA}};
+    const unsigned absent = EAST + 2;
+    bool side[NODES] = {[EAST + 2] = true};
+
+    for (unsigned node = WEST; node < NODES; node++)
+        world_lose(s.world, node, WORLD_KILLED);
+    sites_command(&s, absent, CLUSTER_CMD_SAVECONFIG, "");
+    if (_i == 0)
+        world_lose(s.world, absent, WORLD_KILLED);
+    network_split(world_network(s.world), side);
+    for (unsigned round = 0; round < VERSION_LEAPS_MAX + 2; round++)
+        for (size_t i = 0; i < sizeof moves / sizeof *moves; i++) {
+            world_lose(s.world, moves[i][0], WORLD_KILLED);
+            if (round == 0)
+                world_exchange_addresses(s.world, moves[i][0], moves[i][1]);
+            world_restart(s.world, moves[i][0]);
+            sites_run(&s, SITES_SETTLE_MS / 2);
+        }
+    network_heal(world_network(s.world));
+    if (_i == 0)
+        world_restart(s.world, absent);
+    sites_run(&s, SITES_SETTLE_MS);
+    for (size_t i = 0; i < sizeof moves / sizeof *moves; i++)
+        ck_assert_uint_eq(world_node_at(sites_view(&s, absent, moves[i][0])->ip), moves[i][1]);
+    ck_assert(identity_is_confirmed(sites_core(&s, absent)));
+}
+END_TEST
+
 /* ---- Rollbacks ---- */
 
 START_TEST(rollback__is_found_after_restarts_without_a_network)
@@ -545,6 +575,7 @@ int main(void)
     tcase_add_loop_test(tests, original__that_thaws_after_its_clone_has_served_and_stopped_waits_for_an_operator, 0, 2);
     tcase_add_loop_test(tests, moved_node__is_ignored_if_it_knows_other_starts_of_all_its_peers, 0, 3);
     tcase_add_test(tests, moved_node__that_knows_other_starts_does_not_make_starting_peers_think_they_were_rolled_back);
+    tcase_add_loop_test(tests, absent_node__rejoins_peers_that_have_all_moved_and_restarted_more_often_than_their_leaps_record, 0, 2);
     tcase_add_test(tests, rollback__is_found_after_restarts_without_a_network);
     tcase_add_test(tests, rollback__to_before_a_replica_was_attached_waits_for_it_after_a_restart_too);
     tcase_add_test(tests, rollback__of_a_master_to_its_time_as_a_replica_causes_an_ordinary_failover);
