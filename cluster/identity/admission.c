@@ -140,7 +140,8 @@ static bool expects_gossip(const struct cluster *c, const struct node *n)
 
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *other = c->nodes[i];
-        const bool answers = other != n && identity_has_admitted(c, other) && !node_is(other, NODE_PFAIL | NODE_FAIL);
+        const bool is_up = !node_is(other, NODE_PFAIL | NODE_FAIL) || c->now - other->identity.answered_at < c->config.node_timeout_ms;
+        const bool answers = other != n && identity_has_admitted(c, other) && is_up;
 
         peers += answers;
         voters += answers && node_is_voter(other);

@@ -149,6 +149,7 @@ RUNS = [
     Run("a replica that has never had a quorum since its start recognises a cloned cluster", "--staging --seed 248"),
     Run("a new node does not prefer a clone to an original that is not confirmed", "--staging --seed 529"),
     Run("a clone that is behind its original is known by its epoch", "--staging --seed 946"),
+    Run("a new node waits for the gossip of a master that its nodes.conf lists as failed", "--staging --seed 435"),
     Run("a clone of a standby is not promoted while it probes its former address", "--regions --clones --seed 63"),
     Run("a clone of a standby is not promoted after a restart during its probe", "--regions --clones --sync --seed 24"),
     Run("a standby node does not lead by a record that arrives before its activation", "--regions --group --seed 34"),
