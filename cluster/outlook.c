@@ -134,6 +134,13 @@ bool outlook_knows(const struct cluster *c, const char *id)
     return strlen(id) == CLUSTER_ID_SIZE && node_find(c, id) != NULL;
 }
 
+bool outlook_reaches_elsewhere(const struct cluster *c, const char *id, const char *ip, uint16_t bus_port)
+{
+    const struct node *n = outlook_knows(c, id) ? node_find(c, id) : NULL;
+
+    return n != NULL && answers(c, n) && n->ip[0] != '\0' && ip[0] != '\0' && (strcmp(n->ip, ip) != 0 || n->bus_port != bus_port);
+}
+
 bool outlook_has_keys(const struct cluster *c)
 {
     return cluster_has_keys(c);

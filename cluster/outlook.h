@@ -35,6 +35,10 @@ void outlook_get(const struct cluster *c, struct outlook *out);
 bool outlook_has_majority(const struct cluster *c);
 
 bool outlook_knows(const struct cluster *c, const char *id);
+
+/* Whether this ID belongs to this node or to one that answers it, at another address than this one. */
+bool outlook_reaches_elsewhere(const struct cluster *c, const char *id, const char *ip, uint16_t bus_port);
+
 bool outlook_has_keys(const struct cluster *c);
 
 /* Whether this node is a replica, and no other replica of its master answers and has data. */

@@ -3,7 +3,7 @@
  *
  * (1) It never assigns slots, and meets only a cluster that has some. So it cannot found a cluster.
  * (2) It sends MEET only while it is empty and alone, and always to the same cluster. So it cannot connect two clusters.
- * (3) A member only learns new addresses of nodes that it knows, and that know it.
+ * (3) A member only learns new addresses of nodes that it knows, and that know it, and none from a clone of its cluster.
  * (4) A node that its cluster has forgotten starts again as a new node, if the guard of CLUSTER RESET finds its data dispensable.
  */
 #include "server/repair/seeds.h"
@@ -177,13 +177,32 @@ static bool knows_a_master(const struct cluster *core, const struct node_table *
     return false;
 }
 
+/* A seed that has the ID of a running member, but neither is nor announces itself at that member's address. */
+static const struct seed *find_twin(const struct search *s, const struct cluster *core)
+{
+    for (const struct seed *seed = s->poll.seeds; seed < s->poll.seeds + s->poll.count; seed++) {
+        const struct node_row *itself = node_table_find(&seed->members, seed->id);
+
+        if (seed->has_joined && itself != NULL && outlook_reaches_elsewhere(core, seed->id, seed->address.host, seed->bus_port) &&
+            outlook_reaches_elsewhere(core, seed->id, itself->endpoint.host, seed->bus_port))
+            return seed;
+    }
+    return NULL;
+}
+
 /* Rule 3. A node that has just joined is not listed everywhere either, so it takes a while to count as forgotten. */
 static void rejoin(struct search *s, struct cluster *core, const struct outlook *o)
 {
     const msec_t timeout_ms = config_int(node_config(s->task->node), "cluster-node-timeout");
-    const struct seed *stranger = NULL, *unaware = NULL;
+    const struct seed *stranger = NULL, *unaware = NULL, *twin = find_twin(s, core);
     bool is_unlisted;
 
+    if (twin != NULL) {
+        s->forgotten_ms = 0;
+        task_report(s->task, "refused", "%s has the ID of a node that runs elsewhere, so one of them is a clone. Correct cluster-seeds.",
+                    NET_ENDPOINT_TEXT(&twin->address));
+        return;
+    }
     for (const struct seed *seed = s->poll.seeds; seed < s->poll.seeds + s->poll.count; seed++) {
         if (node_table_find(&seed->members, o->id) != NULL)
             contact(s, CLUSTER_CMD_LOCATE, seed);

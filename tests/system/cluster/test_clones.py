@@ -234,6 +234,23 @@ def tool_on_partial_clone() -> None:
         true(must(left, "CONFIG", "GET", "maxclients")[1] != b"777", "the node keeps its settings")
 
 
+@test("clones that keep production's seeds take no address from them", seconds=240)
+def clones_with_seeds_of_production() -> None:
+    with shard(3, False, cluster_secret="the-secret-of-production") as nodes:
+        options = {"cluster_secret": "the-secret-of-the-clones", "cluster_node_timeout": 1000,
+                   "cluster_seeds": " ".join(node.address for node in nodes)}
+        clones = [Server(cluster=True, folder=snapshot_of(node), **options) for node in nodes]
+        with contextlib.ExitStack() as stack:
+            for clone in clones:
+                readdress(clone, nodes, clones)
+            for clone in clones[:2]:
+                stack.callback(clone.start().kill)
+            wait_until(lambda: ",fail " in ask(clones[0], "CLUSTER", "NODES"), 60, "the third clone is missed")
+            must(clones[0], "CONFIG", "SET", "cluster-seeds", options["cluster_seeds"])
+            wait_until(lambda: "one of them is a clone" in clones[0].info("repair")["seeds_reason"], 60, "the seeds are refused")
+            true(nodes[2].address not in ask(clones[0], "CLUSTER", "NODES"), "the clones do not list production's node")
+
+
 @test("add does not take an image of a stopped node for that node if its list has both")
 def image_of_stopped_node() -> None:
     with Group() as group:
