@@ -378,17 +378,28 @@ bool adoption_trusts_record(struct cluster *c, const char *sender, const struct 
            has_authority(c, sender, sync_region_generation(record), authors, c->standby_count > 0 || node_find(c, sender) != NULL);
 }
 
+static bool knows_shard(const struct cluster *c, const char *shard_id)
+{
+    for (size_t i = 0; i < c->node_count; i++)
+        if (strcmp(c->nodes[i]->shard_id, shard_id) == 0)
+            return true;
+    return activation_find_shard(&c->region->activation, shard_id) != NULL;
+}
+
+/* Rule R5. A stranger of this node's own region has joined while this node was down, and a promotion needs both. */
 bool adoption_welcomes(const struct cluster *c, const struct codec_header *h, const struct codec_extensions *extensions)
 {
-    if (!node_is_standby(c->myself) || strcmp(h->region, region_active(c)) != 0 || removal_has(c, h->sender) || !extensions->has_shard_id)
+    const bool is_neighbour = strcmp(h->region, c->myself->region) == 0 && h->master[0] != '\0';
+
+    if (!node_is_standby(c->myself) || (strcmp(h->region, region_active(c)) != 0 && !is_neighbour) || removal_has(c, h->sender) ||
+        !extensions->has_shard_id)
         return false;
     if (c->region->entered_at != 0 && c->now - c->region->entered_at < c->config.node_timeout_ms)
         return false; /* it has discarded its list of removed nodes, and that of the active region may not have arrived yet */
     for (size_t i = 1; i < c->node_count; i++)
         if (!node_is_standby(c->nodes[i]) && c->nodes[i]->in != NULL && !node_is(c->nodes[i], NODE_PFAIL | NODE_FAIL))
             return false; /* its gossip introduces the members */
-    return activation_find_shard(&c->region->activation, extensions->shard_id) != NULL ||
-           strcmp(extensions->shard_id, c->myself->shard_id) == 0;
+    return knows_shard(c, extensions->shard_id);
 }
 
 static void defer(struct cluster *c, const struct codec_header *h, struct slice bytes)

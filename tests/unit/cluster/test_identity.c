@@ -433,6 +433,26 @@ START_TEST(removal__by_a_standby_that_was_cut_off_costs_the_active_region_no_nod
 }
 END_TEST
 
+START_TEST(standby__that_missed_the_replacement_of_its_peers_meets_the_new_ones_without_the_active_region)
+{
+    world_lose(s.world, WEST, WORLD_KILLED);
+    for (unsigned i = 1; i < SHARDS; i++) {
+        sites_add_replica(&s, WEST_EXTRA + i - 1, EAST + i);
+        world_lose(s.world, WEST + i, WORLD_KILLED);
+        sites_command_on(&s, EAST, CLUSTER_CMD_FORGET, WEST + i);
+    }
+    sites_run(&s, 2 * (msec_t)BLACKLIST_TTL_MS);
+    for (unsigned i = EAST; i < WEST; i++)
+        world_lose(s.world, i, WORLD_KILLED);
+    world_restart(s.world, WEST);
+    sites_run(&s, SITES_SETTLE_MS);
+    for (unsigned i = 1; i < SHARDS; i++) {
+        ck_assert_ptr_nonnull(sites_view(&s, WEST, WEST_EXTRA + i - 1));
+        ck_assert_ptr_null(sites_view(&s, WEST, WEST + i));
+    }
+}
+END_TEST
+
 START_TEST(removal__keeps_the_newest_entries_of_a_full_list)
 {
     struct cluster *c = sites_core(&s, EAST);
@@ -586,6 +606,7 @@ int main(void)
     tcase_add_loop_test(tests, removal__stops_a_master_whether_it_is_running_or_returns_later, 0, 2);
     tcase_add_test(tests, removal__is_not_undone_by_meeting_a_region_that_was_promoted);
     tcase_add_test(tests, removal__by_a_standby_that_was_cut_off_costs_the_active_region_no_node);
+    tcase_add_test(tests, standby__that_missed_the_replacement_of_its_peers_meets_the_new_ones_without_the_active_region);
     tcase_add_test(tests, removal__keeps_the_newest_entries_of_a_full_list);
     tcase_add_test(tests, note__with_random_damage_is_refused_or_written_again_with_the_same_meaning);
     tcase_add_test(tests, leaps__with_random_damage_are_read_within_their_bytes_and_written_again_unchanged);
