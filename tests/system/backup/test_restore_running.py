@@ -122,8 +122,11 @@ def _() -> None:
             wait_gap(repository, new, "--report", f"--port={new.port}", password="secret")
             text = repository.run("restore", "--keys=*", "--until=latest", f"--port={new.port}", "latest", password="secret", status=1)
             true(RUNNING in text, text)
+            restore = "restore", "--until=latest", "latest", temporary_folder() + "/restored"
+            true(RUNNING in (text := repository.run(*restore, f"--port={new.port}", password="secret", status=1)), text)
             c.must("CONFIG", "RESETSTAT")
-            true(OVERDUE in (text := repository.run("verify", password="secret")), text)
+            for words in ["verify"], restore:
+                true(f"needs a password is running at {new.address}" in (text := repository.run(*words, password="secret")), text)
             true(b"cmdstat_auth" not in c.must("INFO", "commandstats"), "an address from the repository gets no password")
             c.must("CONFIG", "SET", "requirepass", "", "archive-repository", "")
         new.kill()

@@ -120,7 +120,9 @@ static enum err newest_of(const struct catalog *c, const struct known *k, int64_
     }
     if (k->group.id[0] != '\0')
         return err_set(ERR_NOT_FOUND, "%s has no backup of the group %.8s", c->stored.path, k->group.id);
-    return err_set(ERR_NOT_FOUND, "%s has no backup of %s: use the same address as for the backup (cairn-snapshot show prints it)",
+    return err_set(ERR_NOT_FOUND,
+                   "%s has no backup of %s: take one if it is new or was restored, or else use the same address as for the backup "
+                   "(cairn-snapshot show prints it)",
                    c->stored.path, link_address(k->links[0]));
 }
 

@@ -6,6 +6,8 @@
 enum { WORDS_MAX = 64 };
 enum { HELP_TABLE, OWN_TABLE, ADDRESS_TABLE, ACCESS_TABLE, TABLES };
 
+static const char default_host[] = "127.0.0.1", default_port[] = "6379";
+
 static void help_print(const struct command_words *c, const struct option_table tables[TABLES])
 {
     printf("usage: cairn-snapshot %s\n\n%s\n", c->usage, c->about);
@@ -42,7 +44,7 @@ static enum err options_parse(const struct command_words *c, int argc, char **ar
     struct option_parser parser = {.tables = tables, .table_count = c->link != NULL ? TABLES : ADDRESS_TABLE, .rest = argv + 1};
     struct option_item item;
 
-    *l = (struct link_options){.host = "127.0.0.1", .port = "6379", .timeout_s = 600};
+    *l = (struct link_options){.host = default_host, .port = default_port, .timeout_s = 600};
     link_options_rows(l, access);
     *found = 0;
     while (parser.rest < argv + argc) {
@@ -57,6 +59,11 @@ static enum err options_parse(const struct command_words *c, int argc, char **ar
             words[(*found)++] = item.argument;
     }
     return *found >= c->least ? OK : err_set(ERR_SYNTAX, "arguments are missing");
+}
+
+bool part_names_node(const struct link_options *l)
+{
+    return l->host != default_host || l->port != default_port || l->socket != NULL;
 }
 
 int part_run(const struct command_words *c, int argc, char **argv, enum err (*run)(const char **words, size_t count))

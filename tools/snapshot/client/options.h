@@ -23,4 +23,7 @@ struct command_words {
  */
 int part_run(const struct command_words *c, int argc, char **argv, enum err (*run)(const char **words, size_t count));
 
+/* Whether the command line has given an address. */
+bool part_names_node(const struct link_options *l);
+
 #endif

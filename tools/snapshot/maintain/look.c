@@ -162,6 +162,8 @@ static bool is_judged(const struct catalog *c, size_t owner, size_t only)
 /* The nodes are asked at once, because every archive would seem overdue after the files have been read. */
 static enum err verify_open(struct verify *v, const char *path)
 {
+    const struct running_access access = {.link = &asked, .logs_in = report || part_names_node(&asked), .accepts_backups = true};
+
     TRY(repository_open(path, REPOSITORY_READ, &v->repository));
     drill.repository = v->repository;
     TRY(recent_read_catalog(repository_stored(v->repository), (struct catalog_options){0}, &v->catalog));
@@ -170,7 +172,7 @@ static enum err verify_open(struct verify *v, const char *path)
         TRY(owners_find(v->catalog, owner_name, &v->only));
     for (size_t i = 0; i < v->catalog->owner_count; i++)
         if (is_judged(v->catalog, i, v->only))
-            running_ask(v->catalog, i, (struct running_access){.link = &asked, .logs_in = report, .accepts_backups = true});
+            running_ask(v->catalog, i, access);
     return OK;
 }
 

@@ -136,7 +136,7 @@ static enum err run(const char **words, size_t count)
     o.allow_incomplete = allow_incomplete;
     o.ignored_generation = (uint64_t)ignored_generation;
     o.target = key_pattern != NULL || rejoins ? &asked : NULL;
-    o.access = (struct running_access){.link = &asked, .logs_in = key_pattern != NULL};
+    o.access = (struct running_access){.link = &asked, .logs_in = key_pattern != NULL || part_names_node(&asked)};
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
     if (e == OK) {

@@ -21,9 +21,9 @@ enum { REPLY_S_MAX = 2, SEARCH_MS_MAX = 10000 };
 /* A history at which the archive of a server, group or shard has stopped. */
 struct silence {
     size_t history;
-    bool is_archived_elsewhere;
-    char master[MANIFEST_ADDRESS_MAX]; /* has gone on from it without an archive; "": none is known */
-    size_t master_history;             /* the newest one of that master that the catalog has */
+    bool is_archived_elsewhere, has_answered; /* a master of its shard */
+    char master[MANIFEST_ADDRESS_MAX];        /* has gone on from it without an archive; "": none is known */
+    size_t master_history;                    /* the newest one of that master that the catalog has */
 };
 
 struct search {
@@ -33,7 +33,8 @@ struct search {
     size_t count;
     bool accepts_backups;
     msec_t deadline_ms;
-    struct buf asked; /* the addresses, each between two line ends */
+    struct buf asked;                  /* the addresses, each between two line ends */
+    char locked[MANIFEST_ADDRESS_MAX]; /* an address at which a server wants a password; "": none does */
 };
 
 /* ---- Overdue archives ---- */
@@ -76,6 +77,23 @@ static void silence_warn(const struct catalog *c, size_t history)
                 "warning: a master of %s has not archived here since %s UTC, and has not stopped cleanly. If it or a successor is "
                 "running, later writes cannot be restored from this repository\n",
                 c->owners[h->owner].id, timestamp_format(h->last_run->run.reached_ms, time));
+}
+
+/* A backup after a clean end of the archive is what an operator leaves who has turned archiving off. */
+static bool lock_warn(const struct search *s, const struct silence *silence)
+{
+    const struct catalog_owner *o = &s->catalog->owners[s->owner];
+    const struct archive_run *run = &s->catalog->histories[silence->history].last_run->run;
+    char time[TIMESTAMP_TEXT_MAX];
+
+    if (s->locked[0] == '\0' || silence->has_answered ||
+        (s->accepts_backups && o->newest != NULL && o->newest->manifest.time_ms > run->reached_ms))
+        return false;
+    fprintf(stderr,
+            "warning: a master of %s has not archived here since %s UTC, and a server that needs a password is running at %s. If it has "
+            "gone on with that data, later writes cannot be restored from this repository. To find out, name it with -h and -p\n",
+            o->id, timestamp_format(run->reached_ms, time), s->locked);
+    return true;
 }
 
 /* ---- What a node says ---- */
@@ -167,6 +185,7 @@ static bool node_judge(struct search *s, const struct answer *info, const char *
 
         if (!is_same_shard(s, history, silence->history))
             continue;
+        silence->has_answered = true;
         if (archives_well(info, last)) {
             silence->is_archived_elsewhere = true;
         } else if (has_more_log(&c->histories[history], end, info) && !(s->accepts_backups && needs_no_archive(info, last))) {
@@ -254,6 +273,8 @@ static void node_ask(struct search *s, const struct link_options *o, bool follow
         if (follows && (is_own || !o->no_login))
             masters_ask(s, o, l, &info);
         answer_free(&info);
+    } else if (s->locked[0] == '\0' && strstr(err_text(), "NOAUTH") != NULL) {
+        snprintf(s->locked, sizeof s->locked, "%s", link_address(l));
     }
     link_close(l);
 }
@@ -303,6 +324,7 @@ void running_ask(struct catalog *c, size_t owner, struct running_access access)
     struct search s = {
         .catalog = c, .owner = owner, .accepts_backups = access.accepts_backups, .deadline_ms = clock_steady_ms() + SEARCH_MS_MAX};
     struct link_options o = access.link != NULL ? *access.link : (struct link_options){.host = NULL};
+    bool has_warned_of_lock = false;
 
     silences_find(&s);
     o.timeout_s = REPLY_S_MAX;
@@ -313,7 +335,9 @@ void running_ask(struct catalog *c, size_t owner, struct running_access access)
         recorded_ask(&s, &o, &c->owners[owner].newest->manifest);
     for (const struct silence *silence = s.silences; silence != s.silences + s.count; silence++) {
         if (silence->master[0] == '\0' || silence->is_archived_elsewhere) {
-            silence_warn(c, silence->history);
+            has_warned_of_lock = has_warned_of_lock || lock_warn(&s, silence);
+            if (!has_warned_of_lock)
+                silence_warn(c, silence->history);
             continue;
         }
         history_mark(&c->histories[silence->history], silence->master);

@@ -16,7 +16,7 @@
 
 struct running_access {
     const struct link_options *link; /* for TLS; may be NULL */
-    bool logs_in;                    /* the command logs in at that node and at the masters of its cluster or group anyway */
+    bool logs_in;                    /* at that node, which the operator has named, and at the masters of its cluster or group */
     bool accepts_backups;            /* an operator may have chosen backups without an archive; a restore still lacks the later writes */
 };
 
