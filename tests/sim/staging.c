@@ -14,8 +14,8 @@
 #include "cluster/sync/sync_shard.h"
 #include "layout.h"
 
-/* The machines. The originals come first, and the clone of machine i is CLONES + i. */
-enum { ORIGINALS_MAX = 6, NEWCOMER = ORIGINALS_MAX, SPARE, CLONES, MACHINES = CLONES + ORIGINALS_MAX };
+/* The machines. The originals come first, and the clone of machine i is CLONES + i. STRANGER joins the clones. */
+enum { ORIGINALS_MAX = 6, NEWCOMER = ORIGINALS_MAX, SPARE, CLONES, STRANGER = CLONES + ORIGINALS_MAX, MACHINES };
 enum { TIMEOUT_MS = 1000, SETTLE_MS = 5000, GIVE_UP_MS = 30000, CHANGES_MAX = 4, MANY_STARTS = VERSION_LEAPS_MAX + 2, NOBODY = MACHINES };
 
 struct staging {
@@ -165,7 +165,7 @@ static void meet(struct staging *s, unsigned machine, unsigned other)
 /* The operator gives each clone the addresses of the others, and keeps them apart from production. */
 static void clone_all(struct staging *s)
 {
-    bool is_clone[MACHINES] = {false};
+    bool is_clone[MACHINES] = {[STRANGER] = true};
 
     for (unsigned i = 0; i < s->layout.nodes; i++) {
         struct buf *conf = &world_node(s->world, CLONES + i)->durable;
@@ -232,11 +232,11 @@ static void outrun_production(struct staging *s, unsigned original)
     run(s, SETTLE_MS);
 }
 
-static void add_newcomer(struct staging *s, unsigned contact)
+static void add_newcomer(struct staging *s, unsigned machine, unsigned contact)
 {
-    world_wipe(s->world, NEWCOMER);
-    world_restart(s->world, NEWCOMER);
-    meet(s, NEWCOMER, contact);
+    world_wipe(s->world, machine);
+    world_restart(s->world, machine);
+    meet(s, machine, contact);
     run(s, SETTLE_MS);
 }
 
@@ -262,7 +262,9 @@ static void introduce_clone(struct staging *s, unsigned sleeper)
     for (unsigned i = CLONES; i < MACHINES && !clones_run; i++)
         stop(s, i);
     s->lists_production = true;
-    if (!clones_run)
+    if (clones_run)
+        add_newcomer(s, STRANGER, clone);
+    else
         world_restart(s->world, clone);
     network_heal(world_network(s->world));
     for (unsigned round = 0; round < CHANGES_MAX; round++) {
@@ -277,8 +279,10 @@ static void introduce_clone(struct staging *s, unsigned sleeper)
                 meet(s, clone, machine);
         }
         run(s, SETTLE_MS);
-        if (!s->is_group && clones_run && core_of(s, NEWCOMER) != NULL)
+        if (clones_run && core_of(s, NEWCOMER) != NULL)
             meet(s, NEWCOMER, clone);
+        if (clones_run && core_of(s, machine) != NULL && machine != NEWCOMER)
+            meet(s, machine, STRANGER);
         run(s, SETTLE_MS);
     }
 }
@@ -336,10 +340,10 @@ static void play(struct staging *s)
     if (!stops_early && below(s, 3) == 0)
         restart(s, below(s, 2) == 0 ? other : CLONES + s->victim, MANY_STARTS);
     if (arrival == 1)
-        add_newcomer(s, other);
+        add_newcomer(s, NEWCOMER, other);
     stop(s, s->victim);
     if (arrival == 2)
-        add_newcomer(s, other);
+        add_newcomer(s, NEWCOMER, other);
     if (sleeper != NOBODY) {
         stop(s, sleeper);
         restart(s, CLONES + sleeper, 1);
