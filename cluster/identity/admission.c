@@ -311,13 +311,24 @@ static void meet_again(struct cluster *c, const struct link *l, const struct cod
         handshake_with_sender(c, l, h);
 }
 
+/* The peers of a node that was really rolled back would have told it so. */
+static bool contradicts_peers(const struct cluster *c, const struct identity_note *note)
+{
+    bool is_admitted = false;
+
+    for (size_t i = 1; i < c->node_count; i++)
+        is_admitted |= identity_has_admitted(c, c->nodes[i]) && c->nodes[i]->identity.note.remembered.version != 0;
+    return is_admitted && !c->identity->is_rolled_back && knows_later_state(c, note);
+}
+
 /* Rule 13. Another region may reach the same nodes at other addresses. */
 static bool is_of_cloned_cluster(const struct cluster *c, const struct codec_header *h, const struct identity_note *note,
                                  struct slice message)
 {
     if (h->type != CODEC_PONG || (h->features & CODEC_FEATURE_IDENTITY) == 0 || identity_has_bug(c, IDENTITY_BUG_STRANGER_TRUSTED))
         return false;
-    return remembers_foreign_start(c, note) || (strcmp(h->region, c->myself->region) == 0 && gossip_names_twin(c, h, message));
+    return remembers_foreign_start(c, note) || contradicts_peers(c, note) ||
+           (strcmp(h->region, c->myself->region) == 0 && gossip_names_twin(c, h, message));
 }
 
 bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
