@@ -17,11 +17,13 @@
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
 #include "cluster/failover/failure.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/region/removal.h"
 
 enum { GOSSIP_FUTURE_MS = 500 }; /* a pong time from gossip may be this far ahead of our clock */
+enum { MISSED_MS = 300 };
 enum { GOSSIP_MIN = 3, GOSSIP_PART = 10, DRAWS_PER_ENTRY = 3, GOSSIP_MAX = 0xFFFF, NEWS_MS = 2000, NEWS_MAX = 32 };
 
 static void write_entry(struct cluster *c, struct buf *b, struct node *n)
@@ -129,10 +131,18 @@ unsigned gossip_write(struct cluster *c, struct buf *b)
     return count + write_failing(c, b, GOSSIP_MAX - count);
 }
 
+/* A node that starts cannot wait for a failure, because its check needs the answers of peers that may have moved with it. */
+static bool is_missed(const struct cluster *c, const struct node *n, const struct codec_gossip *g)
+{
+    return node_is(n, NODE_FAIL | NODE_PFAIL) ||
+           (!identity_may_act(c) && n->identity.answered_at == 0 && g->ping_sent_s == 0 && n->ping_sent != 0 &&
+            c->now - n->ping_sent > MISSED_MS);
+}
+
 /* The sender sees a node well at another address than the one at which we fail to reach it. */
 static void learn_address(struct cluster *c, struct node *n, const struct codec_gossip *g)
 {
-    if (!node_is(n, NODE_FAIL | NODE_PFAIL) || (g->flags & (NODE_NOADDR | NODE_FAIL | NODE_PFAIL)) != 0 ||
+    if (!is_missed(c, n, g) || (g->flags & (NODE_NOADDR | NODE_FAIL | NODE_PFAIL)) != 0 ||
         g->ip[0] == '\0' || node_address_is(c, n, g->ip, g->port, g->bus_port))
         return;
     if (n->out != NULL)

@@ -405,6 +405,15 @@ static bool awaits_member(const struct cluster *c, const struct tally *t)
            (int)t->replicas + 1 < c->config.sync_min_copies;
 }
 
+/* A member may have moved together with this master, and it can take a while until gossip tells either where the other is. */
+static bool seeks_member(const struct cluster *c, const struct tally *t)
+{
+    const struct identity_state *s = c->identity;
+
+    return s->is_checking && !cluster_is_group(c) && node_is_voter(c->myself) && sync_is_on(c) && t->absent_members > 0 &&
+           s->probe.began != 0 && !s->probe.found_myself && (s->quorum_at == 0 || c->now - s->quorum_at < c->config.node_timeout_ms);
+}
+
 /* A term that it won alone would outrank the record of the members that it has forgotten. */
 static bool awaits_strangers(const struct cluster *c)
 {
@@ -433,7 +442,7 @@ static void review(struct cluster *c)
             s->handover_at = c->now;
         return;
     }
-    if (awaits_member(c, &t) || awaits_strangers(c) || self_check_is_misplaced(c))
+    if (awaits_member(c, &t) || seeks_member(c, &t) || awaits_strangers(c) || self_check_is_misplaced(c))
         return;
     if (s->is_checking)
         tell_driver(c);
