@@ -74,8 +74,8 @@ static bool is_ready(struct change *c, char why[NET_CALL_PROBLEM_SIZE])
     }
     if (any_moved)
         reason = slice_str(
-            "Start the nodes that are down. Only if most nodes have moved and none is a clone, give every node the new list with "
-            "CONFIG SET group-nodes");
+            "Start the nodes that are down. Only if most nodes have moved or are gone for good, and none is a clone, give every node the "
+            "new list with CONFIG SET group-nodes");
     snprintf(why, NET_CALL_PROBLEM_SIZE, "the group has no master. %.*s", (int)reason.size, (const char *)reason.data);
     return c->master != NULL;
 }

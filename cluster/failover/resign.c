@@ -14,6 +14,7 @@
 #include "cluster/failover/manual.h"
 #include "cluster/failover/standing.h"
 #include "cluster/failover/stepdown.h"
+#include "cluster/group/contact.h"
 #include "cluster/model/action.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -79,6 +80,15 @@ void resign_on_takeover(struct cluster *c)
 
 /* ---- The replica ---- */
 
+/* A group's master promises nothing to a node that it cannot find at a listed address, so the handover would only fence it. */
+static bool has_moved_in_group(const struct cluster *c)
+{
+    const struct node *master = c->myself->master;
+    const struct hello *h = cluster_is_group(c) ? contact_hello_of(c, master) : NULL;
+
+    return h != NULL && h->list != c->group->list && master->in == NULL;
+}
+
 /* A replica that was sick or slow itself must stay well for a patience. The master may be about to recover from the same fault. */
 static bool has_proof(struct cluster *c)
 {
@@ -87,7 +97,7 @@ static bool has_proof(struct cluster *c)
 
     if ((c->planted_bugs & CLUSTER_BUG_NO_PROOF) != 0)
         return true;
-    if (c->now - (d->proven_at > s->since ? d->proven_at : s->since) > PROOF_PARTS * short_ms(c) + CLUSTER_TICK_MS)
+    if (c->now - (d->proven_at > s->since ? d->proven_at : s->since) > PROOF_PARTS * short_ms(c) + CLUSTER_TICK_MS || has_moved_in_group(c))
         s->doubted = c->now;
     return d->proven_at >= s->since && c->now - s->doubted >= cluster_patience(c) && c->now - d->changed >= cluster_patience(c);
 }

@@ -300,6 +300,46 @@ def cloned_before_joining() -> None:
             true("directory is a copy" in tool("create", first.address, second.address, "--force", status=1), "create names the cause")
 
 
+@test("a synchronous master at a new address waits for a member that has moved too, and has more", seconds=240)
+def moved_together() -> None:
+    with shard(3, True) as nodes:
+        master, replica, witness = nodes
+        must(witness, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
+        wait_field(master, "sync_members", 2)
+        folders = [snapshot_of(node) for node in (witness, master)]
+        must(master, "SET", "key", "later")
+        folders.append(snapshot_of(replica))
+        for node in nodes:
+            node.kill()
+        witness.options["cluster_replica_no_failover"] = "yes"
+        with contextlib.ExitStack() as stack:
+            first, *others = [stack.enter_context(Server(cluster=True, folder=folder, **node.options))
+                              for node, folder in zip((witness, master, replica), folders)]
+            for node in others:
+                must(node, "CLUSTER", "MEET", "127.0.0.1", first.port)
+            equal(ask(serving_master(others), "GET", "key"), "later")
+
+
+@test("a group's master stays open for add when one node is dead and the other has moved", seconds=240)
+def moved_beside_dead_node() -> None:
+    with Group(health_timeout=1000, cluster_node_timeout=1000, sync_replica_timeout=500) as group:
+        master, moved = group.master(), group.new_node()
+        dead, original = group.others(master)
+        wait_in_sync(master, dead, original)
+        dead.kill()
+        wait_field(master, "sync_members", 2)
+        equal(original.stop(), 0)
+        shutil.copytree(original.folder, moved.folder, dirs_exist_ok=True)
+        moved.options["group_nodes"] = [node.address for node in (master, dead, moved)]
+        moved.start()
+        wait_until(lambda: "is unhealthy (isolated)" in moved.log_tail(100), 60, "the moved node knows that its master is isolated")
+        began = int(master.info("server")["uptime_in_seconds"])
+        wait_until(lambda: int(master.info("server")["uptime_in_seconds"]) > began + 3, 60, "a replica would have offered to take over")
+        tool("add", master.address, moved.address)
+        must(serving_master([master, moved]), "SET", "key", 1)
+        true("Resigning" not in master.log_tail(1000), "the master was never fenced")
+
+
 @test("a master whose directory has moved to another address rejoins, and the old directory then counts as a copy")
 def moved() -> None:
     with shard(2, True) as (master, replica):
