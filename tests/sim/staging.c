@@ -29,6 +29,7 @@ struct staging {
     unsigned victim;        /* the original that is down when the clones appear */
     bool lists_production;  /* the list of the victim's clone names the other originals */
     bool stops_early;       /* it stops before it is cloned, so only what its clone knows of the others can give that away */
+    unsigned forgetful;     /* the machine that has restarted more often than its leaps record */
     bool took_old_copy;     /* a group has taken that clone for an old copy, which may catch up and take the victim's place */
     uint64_t production_at; /* production has no reason to reach this epoch or term */
     uint64_t logs[MACHINES], promises[MACHINES];
@@ -281,7 +282,7 @@ static void introduce_clone(struct staging *s, unsigned sleeper)
         run(s, SETTLE_MS);
         if (clones_run && core_of(s, NEWCOMER) != NULL)
             meet(s, NEWCOMER, clone);
-        if (clones_run && core_of(s, machine) != NULL && machine != NEWCOMER)
+        if (clones_run && core_of(s, machine) != NULL && machine != NEWCOMER && machine != s->forgetful) /* see can_tell */
             meet(s, machine, STRANGER);
         run(s, SETTLE_MS);
     }
@@ -338,7 +339,9 @@ static void play(struct staging *s)
     outrun_production(s, other);
     s->is_watched = true;
     if (!stops_early && below(s, 3) == 0)
-        restart(s, below(s, 2) == 0 ? other : CLONES + s->victim, MANY_STARTS);
+        s->forgetful = below(s, 2) == 0 ? other : CLONES + s->victim;
+    if (s->forgetful != NOBODY)
+        restart(s, s->forgetful, MANY_STARTS);
     if (arrival == 1)
         add_newcomer(s, NEWCOMER, other);
     stop(s, s->victim);
@@ -373,6 +376,7 @@ struct failover_result staging_history(const struct failover_options *o, bool is
     w.seed = rng_next(&s->rng);
     s->bugs = o->planted_bugs;
     s->is_group = is_group;
+    s->forgetful = NOBODY;
     s->layout.masters = s->layout.owners = is_group || below(s, 2) == 0 ? 1 : 3;
     s->layout.nodes = s->layout.masters == 1 ? 3 : ORIGINALS_MAX;
     s->victim = below(s, s->layout.nodes);
