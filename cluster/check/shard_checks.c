@@ -28,6 +28,14 @@ static bool has_open_slots(struct inspection *in, const struct inspected *n)
     return nodes != NULL && slice_contains(buf_slice(&nodes->text), " [");
 }
 
+static bool any_knows_all_owners(const struct inspection *in)
+{
+    for (const struct inspected *n = in->nodes; n < in->end; n++)
+        if (info_text_number(n->info, "cluster_slots_assigned") == SLOTS)
+            return true;
+    return false;
+}
+
 void check_slots(struct inspection *in, const struct inspected *n)
 {
     static const struct advice unknown = {FINDING_UNKNOWN, "Check again, as a user who may run this command."};
@@ -44,6 +52,9 @@ void check_slots(struct inspection *in, const struct inspected *n)
 
     if (info_text_field(n->info, "cluster_state").data == NULL)
         inspection_report(in, n, unknown, "CLUSTER INFO has failed.");
+    else if (assigned < SLOTS && any_knows_all_owners(in))
+        inspection_report(in, n, down, "The node knows no master for %" PRIu64 " of the %d slots, but other nodes do.", SLOTS - assigned,
+                          SLOTS);
     else if (assigned < SLOTS)
         inspection_report(in, n, unassigned, "No master owns %" PRIu64 " of the %d slots.", SLOTS - assigned, SLOTS);
     else if (!info_text_is(n->info, "cluster_state", "ok") && !census_doubts_promotion(n->info)) /* see check_membership */
