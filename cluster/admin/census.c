@@ -259,7 +259,7 @@ static void read_report(const struct census *c, const struct census_options *o, 
         snprintf(n->problem, sizeof n->problem, "%s", c->is_rehearsal ? "it is not part of the rehearsal" : "it is in a rehearsal");
         return;
     }
-    n->has_twins = n->is_member && !n->row.is_standby && find_twin(c, bulk_of(call, ASK_NODES), &twin);
+    n->has_twins = n->is_member && find_twin(c, bulk_of(call, ASK_NODES), &twin);
     if (n->has_twins) {
         snprintf(n->problem, sizeof n->problem, "it belongs to another cluster with the same node IDs, which includes %.100s:%u", twin.host,
                  twin.port);
