@@ -271,6 +271,7 @@ static void introduce_clone(struct staging *s, unsigned sleeper)
     for (unsigned round = 0; round < CHANGES_MAX; round++) {
         const unsigned machine = round == 0 && sleeper != NOBODY ? sleeper : below(s, 3) == 0 ? NEWCOMER : below(s, s->layout.nodes);
 
+        (void)world_command(s->world, machine, CLUSTER_CMD_SAVECONFIG, ""); /* a restart keeps what was written without a sync */
         if (machine == sleeper || (core_of(s, machine) != NULL && below(s, 3) == 0 && may_restart(s, machine)))
             world_restart(s->world, machine);
         if (!s->is_group && can_tell(s, machine, clones_run && machine != NEWCOMER)) {
