@@ -148,12 +148,17 @@ bool group_ignores_sync(const struct cluster *c, const struct node *sender, cons
     return sync_record_compare(&body->record, group_record(c)) > 0 || sender != membership_master(c);
 }
 
-/* The record of a listed node comes from its listed address. Only a promotion is urgent, and may come from nodes that have moved. */
+/*
+ * The record of a listed node comes from its listed address. Only a promotion is urgent, and may come from nodes that have moved. A hello
+ * does not show whether its sender is a clone, so the admitted process of that node must be in the new generation too.
+ */
 static bool takes_unasked(const struct cluster *c, const char *sender, const struct sync_record *record)
 {
     const struct node *n = node_find(c, sender);
 
-    return (n == NULL || !contact_is_listed(c, n) || sync_region_is_ahead(c, record)) && !witnesses_deny(c, record);
+    if (n != NULL && contact_is_listed(c, n) && (!sync_region_is_ahead(c, record) || n->generation < sync_region_generation(record)))
+        return false;
+    return !witnesses_deny(c, record);
 }
 
 static void on_hello(struct cluster *c, const struct link *l, const struct codec_header *header, struct slice bytes)

@@ -18,6 +18,7 @@
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/ownership/logged_claim.h"
+#include "cluster/region/region.h"
 #include "cluster/region/removal.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
@@ -151,22 +152,28 @@ static bool expects_gossip(const struct cluster *c, const struct node *n)
     return peers > 0 && (voters >= node_quorum(c) || node_voters(c) == node_is_voter(n)); /* n may be the only master */
 }
 
-/* Every clone has made a leap. A node of another generation must be heard, or both regions could stay active. */
+/*
+ * Every clone has made a leap. Gossip does not cross generations, so a node of an earlier one must be heard, and so must a promoted one
+ * that the whole region has missed for long. Otherwise both regions could stay active.
+ */
 static bool is_unverifiable(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
 {
-    if (h->generation != c->generation || identity_has_bug(c, IDENTITY_BUG_UNVERIFIED_TRUSTED))
+    if (h->generation < c->generation || identity_has_bug(c, IDENTITY_BUG_UNVERIFIED_TRUSTED))
         return false;
     if (n->identity.highest.version == 0)
         return n->identity.is_newcomer && note->leaps.size > 0 && expects_gossip(c, n);
-    return version_leaps_begin_after(c, note->leaps, &n->identity.highest) && expects_gossip(c, n);
+    return h->generation == c->generation && version_leaps_begin_after(c, note->leaps, &n->identity.highest) && expects_gossip(c, n);
 }
 
 /* Rule 11. If either node has really gone back in time, the process at the listed address says so when this node dials it. */
 static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
                                    const struct identity_note *note)
 {
-    return cluster_is_group(c) && link_is_inbound(l) && !identity_was_dialled(n, note->run) &&
-           (knows_later_state(c, note) || has_diverged(c, n, h, note) || is_unverifiable(c, n, h, note));
+    if (!cluster_is_group(c) || !link_is_inbound(l) || identity_was_dialled(n, note->run))
+        return false;
+    if (note->run == 0) /* a process without a note might hide the evidence, and the refusal makes it send one */
+        return l->identity.run == 0 && l->identity.is_capable && n->identity.highest.version != 0 && h->generation > c->generation;
+    return knows_later_state(c, note) || has_diverged(c, n, h, note) || is_unverifiable(c, n, h, note);
 }
 
 /* Rule 12. A process without a note might hide the evidence, and the refusal makes it send one. */
@@ -321,14 +328,15 @@ static bool contradicts_peers(const struct cluster *c, const struct identity_not
     return is_admitted && !c->identity->is_rolled_back && knows_later_state(c, note);
 }
 
-/* Rule 13. Another region may reach the same nodes at other addresses. */
+/* Rule 13. The other region of the same generation may reach the same nodes at other addresses. */
 static bool is_of_cloned_cluster(const struct cluster *c, const struct codec_header *h, const struct identity_note *note,
                                  struct slice message)
 {
+    const bool compares_addresses = strcmp(h->region, c->myself->region) == 0 || !region_generations_match(h->generation, c->generation);
+
     if (h->type != CODEC_PONG || (h->features & CODEC_FEATURE_IDENTITY) == 0 || identity_has_bug(c, IDENTITY_BUG_STRANGER_TRUSTED))
         return false;
-    return remembers_foreign_start(c, note) || contradicts_peers(c, note) ||
-           (strcmp(h->region, c->myself->region) == 0 && gossip_names_twin(c, h, message));
+    return remembers_foreign_start(c, note) || contradicts_peers(c, note) || (compares_addresses && gossip_names_twin(c, h, message));
 }
 
 bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,

@@ -350,6 +350,20 @@ static bool has_authority(struct cluster *c, const char *sender, uint64_t genera
     return false;
 }
 
+/* Most of its masters answer at their own addresses, and know nothing of it. So their clones have made it. */
+static bool masters_deny(const struct cluster *c, const struct activation *a)
+{
+    size_t denials = 0;
+
+    for (size_t i = 0; i < a->shard_count; i++) {
+        const struct node *n = node_find(c, a->shards[i].master);
+
+        denials += n != NULL && n != c->myself && n->generation != 0 && n->generation < a->generation && n->out != NULL &&
+                   n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
+    }
+    return 2 * denials > a->shard_count;
+}
+
 static bool trusts_activation(struct cluster *c, const char *sender, const struct activation *a)
 {
     struct authors authors = {0};
@@ -357,6 +371,8 @@ static bool trusts_activation(struct cluster *c, const char *sender, const struc
     /* The witnesses of a group's record have vouched for the new generation. Its first master may have been replaced since. */
     if (cluster_is_group(c) && c->sync->own != NULL && sync_region_is_ahead(c, &c->sync->own->record) && removal_is_member(c, sender))
         return true;
+    if (node_find(c, sender) == NULL && masters_deny(c, a))
+        return false;
     for (size_t i = 0; i < a->shard_count; i++)
         if (strcmp(a->shards[i].master, c->myself->id) != 0 || node_find(c, sender) != NULL) /* this node may have been reset since */
             count_author(c, a->shards[i].master, &authors);
