@@ -39,6 +39,7 @@ room(cluster
         group/group_step.c
         group/hello.c
         group/membership.c
+        group/stranger.c
         group/switchover.c
         group/unlisted_standby.c
         group/waiting.c

@@ -122,9 +122,14 @@ static bool lists(const struct hello *h, uint64_t digest)
     return false;
 }
 
+bool contact_hello_lists(const struct hello *h, const char *id)
+{
+    return lists(h, digest_of_id(id));
+}
+
 bool contact_is_listed_by(const struct hello *h, const struct node *n)
 {
-    return lists(h, digest_of_id(n->id));
+    return contact_hello_lists(h, n->id);
 }
 
 /* A node with the same list may only know more about its addresses. */
@@ -253,6 +258,7 @@ static void on_answer(struct cluster *c, struct contact *k, struct slice bytes)
         return;
     k->waiting_since = 0;
     k->has_refused = false;
+    k->has_removed_me = extensions.hello.size > 0 && (h.flags & HELLO_REMOVED_YOU) != 0;
     memcpy(k->region, header.region, sizeof k->region);
     if (extensions.hello.size == 0) {
         k->state = CONTACT_NO_GROUP;

@@ -42,6 +42,7 @@ bool contact_refutes_generation(const struct cluster *c, uint64_t generation);
 /* Whether the node that answers is in another region than the list says. A list without regions is for a single region. */
 bool contact_has_wrong_region(const struct cluster *c, const struct contact *k);
 bool contact_is_listed_by(const struct hello *h, const struct node *n);
+bool contact_hello_lists(const struct hello *h, const char *id);
 
 /* Whether most nodes that answer list a node that this one does not. */
 bool contact_list_is_outdated(const struct cluster *c);

@@ -27,10 +27,20 @@ struct contact {
 
     enum contact_state state;
     bool has_refused;             /* the last link failed because of TLS or the secret */
+    bool has_removed_me;          /* the last answer had HELLO_REMOVED_YOU */
     char id[CLUSTER_ID_SIZE + 1]; /* of the sender of `hello`; "": there has been none */
     uint16_t port, second_port;   /* from the header of that message */
     struct hello hello;
     char region[CLUSTER_REGION_SIZE]; /* from that header too */
+};
+
+/* A node of this group that lists this one, but is not in its table. See stranger.c. */
+struct stranger {
+    char id[CLUSTER_ID_SIZE + 1];
+    struct group_address address;
+    link_t link;
+    msec_t heard_at;  /* 0: the entry is unused */
+    bool can_promote; /* it has this node's region and generation */
 };
 
 /* A FAILOVER command on this master. See switchover.c. */
@@ -54,11 +64,14 @@ struct group_core {
     uint64_t list_term; /* in which the list last changed while this process ran; 0: it has not */
     bool review_due;    /* a contact, the list or the record may have changed in this step */
 
+    struct stranger strangers[GROUP_LIST_MAX];
+
     msec_t standby_silent_at; /* an unlisted standby counts as stopped then, unless it answers before. See unlisted_standby.c */
 
     struct hello hello;     /* this node's */
     struct buf hello_bytes; /* and its encoding */
     link_t answer_on;       /* this link gets a PONG at the end of this step */
+    bool answers_removed;   /* and a removed node has asked there */
 
     uint64_t term, serial; /* of the record to which the table of nodes was last adjusted */
     struct switchover switchover;

@@ -17,6 +17,7 @@
 #include "cluster/group/expected_standby.h"
 #include "cluster/group/founding.h"
 #include "cluster/group/membership.h"
+#include "cluster/group/stranger.h"
 #include "cluster/group/switchover.h"
 #include "cluster/group/unlisted_standby.h"
 #include "cluster/group/waiting.h"
@@ -168,11 +169,14 @@ static void on_hello(struct cluster *c, const struct link *l, const struct codec
     if (!hello_read(bytes, &h))
         return;
     c->group->answer_on = l->id;
+    c->group->answers_removed = removal_has(c, header->sender) && node_find(c, header->sender) == NULL;
     contact_on_news(c, &h);
     if (takes_unasked(c, header->sender, &h.record))
         learn_record(c, header->sender, &h);
-    if (group_includes(c, &h))
-        membership_on_hello(c, header, &h);
+    if (!group_includes(c, &h))
+        return;
+    membership_on_hello(c, header, &h);
+    stranger_on_hello(c, l->id, header, &h);
 }
 
 bool group_takes_message(struct cluster *c, struct link *l, const struct codec_header *header, struct slice hello)
@@ -303,6 +307,17 @@ static bool renew_hello(struct cluster *c)
     return true;
 }
 
+static void answer_removed_node(struct cluster *c)
+{
+    struct hello h = c->group->hello;
+    struct buf bytes = {0};
+
+    h.flags |= HELLO_REMOVED_YOU;
+    hello_write(&h, &bytes);
+    message_send_hello(c, c->group->answer_on, CODEC_PONG, buf_slice(&bytes));
+    buf_free(&bytes);
+}
+
 void group_send(struct cluster *c)
 {
     struct group_core *g = c->group;
@@ -315,7 +330,9 @@ void group_send(struct cluster *c)
     }
     g->review_due = false;
     contact_send(c, changed);
-    if (link_find(c, g->answer_on) != NULL)
+    if (link_find(c, g->answer_on) != NULL && g->answers_removed)
+        answer_removed_node(c);
+    else if (link_find(c, g->answer_on) != NULL)
         message_send_hello(c, g->answer_on, CODEC_PONG, buf_slice(&g->hello_bytes));
     g->answer_on = CLUSTER_LINK_NONE;
 }

@@ -18,6 +18,7 @@ enum hello_flag {
     HELLO_EXPECTS_STANDBY = 1 << 6, /* as far as it knows, the standby has not been removed on request */
     HELLO_REMOVED_STANDBY = 1 << 7, /* its region is active, has removed its standby, and has heard no other since */
     HELLO_DISOWNED = 1 << 8,        /* its record is that of removed nodes, and must not spread */
+    HELLO_REMOVED_YOU = 1 << 9,     /* only in an answer, whatever its version: the node that has asked was removed */
 };
 
 struct hello {

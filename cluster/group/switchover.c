@@ -12,6 +12,7 @@
 #include "cluster/failover/stepdown.h"
 #include "cluster/group/contact.h"
 #include "cluster/group/membership.h"
+#include "cluster/group/stranger.h"
 #include "cluster/model/action.h"
 #include "cluster/region/region_state.h"
 #include "cluster/sync/roster.h"
@@ -148,16 +149,20 @@ void switchover_tick(struct cluster *c)
 
 const char *switchover_refuses_reset(struct cluster *c)
 {
+    const struct contact *remover = stranger_remover(c);
     char text[GROUP_ADDRESS_TEXT_SIZE];
 
     if (c->group->kind == GROUP_KIND_NEW)
-        return "ERR this node has not joined a group";
+        return "ERR this node has not joined a group. Send SYNCSET RESET to a node that has the group's data";
     if (sync_region_is_ahead(c, &c->sync->own->record)) /* its term would outrank those of the active region */
         return "ERR the active region has changed, and this node has not received the activation yet";
     if (region_awaits_list(c))
         return "ERR the standby has been promoted. See group_waiting_for in INFO group";
     if (c->group->kind == GROUP_KIND_WITNESS)
         return "ERR this node is a witness and holds no data. Send SYNCSET RESET to a data node";
+    if (remover != NULL)
+        return action_text(c, "ERR this node has been removed from its group, as %s reports. Stop it, or name it in cairn-cluster add",
+                           group_address_text(&remover->address, text));
     for (size_t i = 1; i < c->node_count && !sync_is_member(c); i++) {
         const struct contact *k = contact_of(c, c->nodes[i]);
 
@@ -165,7 +170,9 @@ const char *switchover_refuses_reset(struct cluster *c)
             !contact_is_listed_by(&k->hello, c->myself))
             return "ERR this node's group is serving, and does not list this node. To make a separate group of a clone, see docs/clones.md";
         if (contact_leads_to(c, k, c->nodes[i]) && membership_is_in_sync(c, c->nodes[i]))
-            return action_text(c, "ERR this node is not in the in-sync set, so a reset here could lose data. Send SYNCSET RESET to %s",
+            return action_text(c,
+                               "ERR this node is not in the in-sync set, so a reset here could lose data. Send SYNCSET RESET to %s. FORCE "
+                               "does not override this. To give up the writes of that node, stop it first",
                                group_address_text(&k->address, text));
     }
     return NULL;

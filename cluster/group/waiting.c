@@ -11,6 +11,7 @@
 #include "cluster/group/founding.h"
 #include "cluster/group/group_step.h"
 #include "cluster/group/membership.h"
+#include "cluster/group/stranger.h"
 #include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/region/removal.h"
@@ -174,6 +175,28 @@ static bool is_dropped_by_master(const struct cluster *c)
            !contact_is_listed_by(&k->hello, c->myself);
 }
 
+/* A removed node may not know the master, but every node that follows it shows that the group works. */
+static bool explain_removal(const struct cluster *c, const struct group_report *r, struct buf *out)
+{
+    const struct contact *remover = stranger_remover(c);
+    const bool works = remover != NULL && (remover->hello.flags & HELLO_SERVES) != 0 && c->generation > 0;
+
+    if (works || (r->standby && is_dropped_by_master(c))) {
+        buf_append_format(out, "The active region %s works, but does not list this node. Stop it, or name it in cairn-cluster add.",
+                          region_active(c));
+        return true;
+    }
+    /* A standby node may still be needed for a promotion. */
+    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count && !r->standby; k++) {
+        if (!stranger_is_removed_by(c, k))
+            continue;
+        buf_append_format(out, "This node has been removed from the group, as %s has reported. Stop it, or name it in cairn-cluster add.",
+                          NAME(&k->address));
+        return true;
+    }
+    return false;
+}
+
 static void explain_outage(const struct cluster *c, const struct group_report *r, struct buf *out)
 {
     if (!r->has_majority && r->standby) {
@@ -276,11 +299,8 @@ static void explain_group(const struct cluster *c, struct buf *out)
         return;
     }
     group_report(c, &r);
-    if (r.standby && !r.has_majority && !region_is_disowned(c) && is_dropped_by_master(c)) {
-        buf_append_format(out, "The active region %s works, but does not list this node. Stop it, or name it in cairn-cluster add.",
-                          region_active(c));
+    if (!r.has_majority && !region_is_disowned(c) && explain_removal(c, &r, out))
         return;
-    }
     if (c->region->adoption != ADOPTION_FINAL) {
         buf_append_str(out, region_adoption_text(c->region->adoption));
         return;
@@ -289,6 +309,11 @@ static void explain_group(const struct cluster *c, struct buf *out)
         buf_append_str(out,
                        "The standby has been promoted, but its nodes are missing from this node's group-nodes. To follow them, list "
                        "them. To go on without them, stop them and run cairn-cluster remove --region.");
+        return;
+    }
+    if (r.standby && !r.has_majority && stranger_describe(c, out)) {
+        buf_append_str(out, stranger_can_promote(c) ? " If the active region is gone, run cairn-cluster promote there, and not here." : "");
+        buf_append_str(out, " Once a master serves, name this node in cairn-cluster add.");
         return;
     }
     explain_outage(c, &r, out);

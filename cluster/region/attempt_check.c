@@ -7,6 +7,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "cluster/group/contact.h"
+#include "cluster/group/stranger.h"
 #include "cluster/identity/identity_state.h"
 #include "cluster/model/action.h"
 #include "cluster/region/promotion_priv.h"
@@ -178,6 +180,46 @@ static enum attempt_verdict active_region_is_gone(struct cluster *c, struct atte
     return ATTEMPT_GO;
 }
 
+/* Rule A9. The attempt asks only the nodes that its coordinator knows, so the lists of the other members do not matter. */
+static enum attempt_verdict coordinator_knows_its_group(struct cluster *c, struct attempt *a)
+{
+    enum attempt_verdict verdict = ATTEMPT_GO;
+    struct buf text = {0};
+
+    if (cluster_is_group(c) && stranger_describe(c, &text))
+        verdict =
+            object(a, ATTEMPT_REFUSE, "ERR %.*s FORCE does not override this. %s. Stop those that are no longer in the group",
+                   (int)text.size, (const char *)text.data,
+                   stranger_can_promote(c) ? "Promote a standby node among them instead, or give this node their group-nodes"
+                                           : "If they serve, name this node in cairn-cluster add. Otherwise give it their group-nodes");
+    buf_free(&text);
+    return verdict;
+}
+
+/* Rule A9. While the active region answers, a promotion of removed nodes is a way to make a separate group. */
+static enum attempt_verdict coordinator_is_not_removed(struct cluster *c, struct attempt *a)
+{
+    const bool has_majority = attempt_has_majority(a, true);
+    const struct contact *remover = NULL;
+    char text[GROUP_ADDRESS_TEXT_SIZE];
+
+    if (!cluster_is_group(c) || (a->force && has_majority))
+        return ATTEMPT_GO;
+    for (const struct contact *k = c->group->contacts; k < c->group->contacts + c->group->contact_count; k++) {
+        if (k->state != CONTACT_ANSWERS || !stranger_is_removed_by(c, k))
+            continue;
+        if (!contact_is_standby(c, k) || (k->hello.flags & HELLO_SERVES) != 0)
+            return ATTEMPT_GO;
+        remover = k;
+    }
+    if (remover == NULL)
+        return ATTEMPT_GO;
+    return object(a, ATTEMPT_REFUSE,
+                  "ERR This node has been removed from its group, as the standby node %s reports. Promote that node instead. If its "
+                  "group-nodes is outdated, %s",
+                  group_address_text(&remover->address, text), has_majority ? USE_FORCE : "correct that list, or stop that node");
+}
+
 /* Rule A8. One member at a known address is enough, because the others have been checked against it. */
 bool attempt_may_promote_clones(const struct attempt *a)
 {
@@ -313,8 +355,8 @@ static bool can_succeed_master(const struct cluster *c, const struct attempt *a,
 enum attempt_verdict attempt_check(struct cluster *c, struct attempt *a)
 {
     static attempt_rule *const promotion[] = {
-        nobody_is_disowned,   active_region_is_gone,         nobody_objects,        members_are_no_clones,
-        standby_has_majority, earlier_attempts_are_harmless, every_slot_has_a_copy, NULL,
+        nobody_is_disowned,    active_region_is_gone, coordinator_knows_its_group,   coordinator_is_not_removed, nobody_objects,
+        members_are_no_clones, standby_has_majority,  earlier_attempts_are_harmless, every_slot_has_a_copy,      NULL,
     };
     static attempt_rule *const switchover[] = {
         every_node_has_a_region,       all_writers_take_part, nobody_objects,      standby_has_majority,

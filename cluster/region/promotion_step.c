@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "cluster/group/stranger.h"
 #include "cluster/model/action.h"
 #include "cluster/region/promotion_priv.h"
 #include "cluster/region/removal.h"
@@ -105,11 +106,21 @@ static const char *target_of(const struct cluster *c, const struct promotion_eve
     return NULL;
 }
 
+/* A removed node of the active region is not active, whatever its region is called. Returns who reports that, or "". */
+static const char *remover_of(const struct cluster *c, char text[GROUP_ADDRESS_TEXT_SIZE])
+{
+    const struct contact *k = cluster_is_group(c) && !node_is_standby(c->myself) ? stranger_remover(c) : NULL;
+
+    return k != NULL ? group_address_text(&k->address, text) : "";
+}
+
 static const char *begin_attempt(struct cluster *c, const struct promotion_event *command)
 {
     const bool is_standby = node_is_standby(c->myself), is_switchover = command->op == PROMOTION_SWITCHOVER;
-    const char *target = target_of(c, command);
+    const char *target = target_of(c, command), *remover = remover_of(c, (char[GROUP_ADDRESS_TEXT_SIZE]){0});
 
+    if (remover[0] != '\0')
+        return action_text(c, "ERR This node has been removed from its group, as %s reports. Name a node of the present group", remover);
     if (c->myself->region[0] == '\0')
         return "ERR This node has no region. Set the directive region";
     if (c->generation == 0)
@@ -240,5 +251,6 @@ void promotion_print_status(const struct cluster *c, struct buf *out)
                       p->undecided_count > 0 ? p->undecided[p->undecided_count - 1].coordinator : "");
     buf_append_format(out, "attempt:%llu\r\nattempt_kind:%s\r\nattempt_phase:%s\r\nattempt_error:%s\r\n", (unsigned long long)a->number,
                       kind, phases[a->phase], promotion_status(c).error);
+    buf_append_format(out, "removed_by:%s\r\n", remover_of(c, (char[GROUP_ADDRESS_TEXT_SIZE]){0}));
     removal_print_status(c, out);
 }

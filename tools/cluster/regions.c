@@ -348,6 +348,9 @@ static enum err take_over(struct takeover *t, bool is_active)
 /* An active region is the result of an earlier run only if there has been a change of regions at all. */
 static enum err read_status(struct takeover *t, struct slice status, bool *is_active)
 {
+    if (info_text_field(status, "removed_by").size > 0)
+        return err_set(ERR_INVALID, "%s has been removed from its group, as %s reports: stop it, and name a node of the present group",
+                       NET_ENDPOINT_TEXT(&t->member), PRINTABLE(info_text_field(status, "removed_by")));
     info_text_copy(t->region, sizeof t->region, info_text_field(status, "region"));
     *is_active =
         info_text_is(status, "role", "active") && info_text_is(status, "state", "idle") && info_text_number(status, "generation") > 1;

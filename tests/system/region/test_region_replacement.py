@@ -23,9 +23,9 @@ def cut_off(r: Regions, nodes: list[RegionNode]) -> None:
     r.start(nodes)
 
 
-def replace(r: Regions, old: RegionNode) -> None:
-    r.west.remove(old)
-    new = r.new_node("west")
+def replace(r: Regions, old: RegionNode, region: str = "west") -> None:
+    (r.west if region == "west" else r.east).remove(old)
+    new = r.new_node(region)
     if isinstance(r, RegionGroup):
         new.options.update(group_bootstrap="no", group_nodes=[f"{node.region}/{node.address}" for node in r.nodes])
     tool("replace", r.masters()[0].address, old.address, new.start().address, *([] if isinstance(r, RegionGroup) else ["--force"]))
@@ -87,6 +87,26 @@ def restarted_replacement() -> None:
         equal(new.state()["region_adoption"], "provisional")
         tool("add", r.masters()[0].address, new.address, "--timeout", 20)
         true("region_adoption" not in new.state(), "its adoption is final")
+
+
+@test("promote and a reset refuse a group's replaced nodes that return after the switch back", seconds=240)
+def replaced_before_switch_back() -> None:
+    with RegionGroup() as r:
+        write(r, "key")
+        r.wait_caught_up()
+        old = list(r.east)
+        r.kill(old)
+        r.promote()
+        try:
+            for node in old:
+                replace(r, node, "east")
+            r.switchover()
+            r.start(old)
+            wait_until(lambda: "does not list this node" in old[0].state()["group_waiting_for"], 60, "the node names the cause")
+            true("has been removed" in (text := ask(old[0], "SYNCSET", "RESET", "FORCE")), text)
+            true("has been removed" in (text := tool("promote", old[0].address, "--yes", status=1)), text)
+        finally:
+            r.east.extend(node for node in old if node not in r.east)
 
 
 @test("a synchronous master that was rolled back refuses a reset that would empty its standby copy")

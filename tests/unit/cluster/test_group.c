@@ -285,7 +285,7 @@ START_TEST(reset__is_needed_after_two_wipes_and_only_the_survivor_accepts_it)
     start("c");
     assert_waits(A, "send SYNCSET RESET to one node only: c:1.");
     assert_waits(C, "send SYNCSET RESET to one node only: c:1.");
-    assert_contains(sync_command(A, SYNC_EVENT_RESET), "Send SYNCSET RESET to c:1");
+    assert_contains(sync_command(A, SYNC_EVENT_RESET), "Send SYNCSET RESET to c:1. FORCE does not override this");
     ck_assert_str_eq(sync_command(C, SYNC_EVENT_RESET), "OK");
     net_run(&net, SETTLE_MS);
     assert_complete("abc", 3);

@@ -456,6 +456,159 @@ START_TEST(plan__shows_the_time_of_the_oldest_slot_of_each_shard)
 }
 END_TEST
 
+/* ---- Nodes of a group that have missed a replacement. The hosts "g" to "i" are always down. ---- */
+
+#define EAST "east/a:1 east/b:1 east/c:1 "
+#define WEST "west/d:1 west/e:1 west/f:1 "
+
+static void set_list(const char *hosts, const char *list)
+{
+    net_set_list(net, hosts, list, "");
+    net_run(net, LONG_MS);
+}
+
+static void start(const char *hosts)
+{
+    net_start(net, hosts);
+    net_run(net, LONG_MS);
+}
+
+static const char *waiting_for(unsigned host)
+{
+    return net_report(net, host).waiting_for;
+}
+
+static const char *reset(unsigned host, bool force)
+{
+    const struct sync_event event = {.type = SYNC_EVENT_RESET, .force = force};
+
+    return net_ask(net, host, (struct cluster_event){.type = CLUSTER_EVENT_SYNC, .sync = &event});
+}
+
+/* D is down while E and F replace its peers, and returns after the loss of the east. */
+static void let_d_miss_its_peers(void)
+{
+    regions_set_up(LAYOUT_GROUP);
+    net_wipe(net, "ef");
+    set_list("abcd", EAST "west/d:1 west/g:1 west/h:1");
+    net_kill(net, "d");
+    set_list("abc", EAST WEST);
+    start("ef");
+    net_kill(net, "abc");
+    start("d");
+}
+
+START_TEST(promotion__is_refused_even_by_force_beside_running_nodes_that_the_list_lacks)
+{
+    let_d_miss_its_peers();
+    assert_contains(waiting_for(D), "run cairn-cluster promote there");
+    if (_i == 1) {
+        ck_assert_str_eq(run(E, PROMOTION_PROMOTE, false), "OK");
+        net_run(net, LONG_MS);
+        ck_assert_ptr_null(strstr(waiting_for(D), "promote"));
+    }
+    assert_contains(waiting_for(D), "lacks e:1, f:1");
+    assert_contains(run(D, PROMOTION_PROMOTE, true), "lacks e:1, f:1");
+    set_list("d", EAST WEST);
+    begin(D, PROMOTION_PROMOTE);
+    assert_settles_in("west");
+    ck_assert(regions_shows(D, "generation:2\r"));
+}
+END_TEST
+
+START_TEST(promotion__of_a_node_with_an_outdated_list_works_once_the_others_are_gone)
+{
+    let_d_miss_its_peers();
+    if (_i == 0) {
+        net_kill(net, "ef");
+    } else {
+        regions.apart = "d";
+        net_run(net, LONG_MS);
+    }
+    ck_assert_str_eq(run(D, PROMOTION_PROMOTE, true), "OK");
+}
+END_TEST
+
+START_TEST(promotion__is_refused_beside_active_nodes_that_the_list_lacks)
+{
+    regions_set_up(LAYOUT_GROUP);
+    net_wipe(net, "bc");
+    net_run(net, LONG_MS);
+    ck_assert_str_eq(reset(A, false), "OK");
+    set_list("adef", "east/a:1 east/g:1 east/h:1 " WEST);
+    net_kill(net, "def");
+    set_list("a", EAST WEST);
+    start("bc");
+    net_kill(net, "a");
+    set_list("bc", "east/b:1 east/c:1 east/i:1 " WEST);
+    ck_assert_str_eq(reset(B, false), "OK"); /* the record no longer names a node that the west knows */
+    net_run(net, LONG_MS);
+    start("def");
+    assert_contains(run(D, PROMOTION_PROMOTE, true), "lacks b:1, c:1");
+}
+END_TEST
+
+START_TEST(promotion__of_a_replaced_node_is_refused_beside_the_present_standby)
+{
+    regions_set_up(LAYOUT_GROUP);
+    net_kill(net, "d");
+    set_list("abcef", EAST "west/e:1 west/f:1 west/g:1");
+    net_kill(net, "abc");
+    start("d");
+    assert_contains(run(D, PROMOTION_PROMOTE, true), "has been removed from its group");
+    ck_assert_str_eq(run(E, PROMOTION_PROMOTE, false), "OK");
+}
+END_TEST
+
+START_TEST(promotion__needs_force_beside_a_node_whose_list_has_dropped_the_majority)
+{
+    regions_set_up(LAYOUT_GROUP);
+    net_kill(net, "abcdef");
+    set_list("f", EAST "west/f:1 west/g:1 west/h:1");
+    start("def");
+    assert_contains(run(D, PROMOTION_PROMOTE, false), "the standby node f:1 reports");
+    ck_assert_str_eq(run(D, PROMOTION_PROMOTE, true), "OK");
+}
+END_TEST
+
+START_TEST(promotion__ignores_a_replaced_node_that_still_runs)
+{
+    regions_set_up(LAYOUT_GROUP);
+    set_list("abcde", EAST "west/d:1 west/e:1 west/g:1");
+    net_kill(net, "abce");
+    ck_assert_str_eq(run(D, PROMOTION_PROMOTE, true), "OK");
+}
+END_TEST
+
+START_TEST(replaced_node__that_returns_after_the_switch_back_has_no_authority_until_it_is_added)
+{
+    regions_set_up(LAYOUT_GROUP);
+    net_kill(net, "a");
+    net_wipe(net, "bc");
+    ck_assert_str_eq(run(D, PROMOTION_PROMOTE, false), "OK");
+    set_list("bcdef", "east/b:1 east/c:1 east/g:1 " WEST);
+    start("bc");
+    ck_assert_str_eq(run(D, PROMOTION_SWITCHOVER, false), "OK");
+    assert_settles_in("east");
+    set_list("a", "east/a:1 east/h:1 east/i:1 " WEST);
+    start("a");
+    net_run(net, 2 * LONG_MS);
+    assert_contains(waiting_for(A), "The active region east works, but does not list this node");
+    if (_i == 1) {
+        net_kill(net, "bc");
+        net_run(net, LONG_MS);
+        assert_contains(waiting_for(A), "This node has been removed from the group");
+    }
+    assert_contains(reset(A, true), "has been removed from its group");
+    assert_contains(run(A, PROMOTION_PROMOTE, true), "has been removed from its group");
+    ck_assert(!regions_shows(A, "removed_by:\r"));
+    start(_i == 1 ? "bc" : "");
+    set_list("abcdef", EAST WEST);
+    ck_assert_str_eq(waiting_for(A), "");
+    ck_assert(regions_shows(A, "removed_by:\r"));
+}
+END_TEST
+
 #define COUNT(array) (int)(sizeof(array) / sizeof *(array))
 
 int main(void)
@@ -488,5 +641,12 @@ int main(void)
     tcase_add_test(tests, promotion__is_refused_even_by_force_if_a_slot_has_no_copy);
     tcase_add_loop_test(tests, promotion__gives_each_slot_to_its_newest_copy, 0, COUNT(choices));
     tcase_add_test(tests, plan__shows_the_time_of_the_oldest_slot_of_each_shard);
+    tcase_add_loop_test(tests, promotion__is_refused_even_by_force_beside_running_nodes_that_the_list_lacks, 0, 2);
+    tcase_add_loop_test(tests, promotion__of_a_node_with_an_outdated_list_works_once_the_others_are_gone, 0, 2);
+    tcase_add_test(tests, promotion__is_refused_beside_active_nodes_that_the_list_lacks);
+    tcase_add_test(tests, promotion__of_a_replaced_node_is_refused_beside_the_present_standby);
+    tcase_add_test(tests, promotion__needs_force_beside_a_node_whose_list_has_dropped_the_majority);
+    tcase_add_test(tests, promotion__ignores_a_replaced_node_that_still_runs);
+    tcase_add_loop_test(tests, replaced_node__that_returns_after_the_switch_back_has_no_authority_until_it_is_added, 0, 2);
     return suite_run("promotion", tests);
 }
