@@ -226,7 +226,7 @@ enum err repl_sync_reset(struct repl *r, bool force)
 {
     enum err e;
 
-    if (!atomic_load(&r->synchronous))
+    if (!atomic_load(&r->synchronous) && !node_is_group(r->node)) /* the core explains that the node has not joined its group */
         return err_set(ERR_INVALID, "synchronous replication is off");
     if (node_has_bus(r->node))
         return repl_sync_reset_record(r, force);

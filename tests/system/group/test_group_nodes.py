@@ -88,6 +88,7 @@ def _() -> None:
         waits_for(first, second.address, third.address, "data")
         for node in group.nodes:
             true(ask(node, "SET", "b", 1).startswith("-MASTERDOWN"), "a node without a group refuses writes")
+        true("has not joined" in (text := ask(first, "SYNCSET", "RESET")), text)
         third.wipe()
         third.restart(kill=True, databases=4)
         waits_for(first, third.address, "databases")
