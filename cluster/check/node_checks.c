@@ -108,9 +108,6 @@ static const struct {
 } symptoms[] = {
     {"loading", "The node is loading its data.", {FINDING_WARNING, "Wait. `INFO persistence` shows the progress."}},
     {"damaged", "The node has a damaged file.", {FINDING_CRITICAL, "Read `INFO integrity`, and see \"Damaged files\" in docs/repair.md."}},
-    {"data_loss_detected",
-     "The master of this shard has lost data.",
-     {FINDING_CRITICAL, "Do not empty any node. See \"A master that lost data\" in docs/repair.md."}},
     {"node_rollback_accepted",
      "This master was rolled back to a snapshot, and no other copy had the later writes.",
      {FINDING_WARNING, "If you need those writes, restore a backup. A restart clears this finding. See docs/clones.md."}},
@@ -125,6 +122,7 @@ static const struct {
 void check_health(struct inspection *in, const struct inspected *n)
 {
     static const struct advice sick = {FINDING_CRITICAL, "Look up the cause in docs/health.md, and remove it. No restart is needed."};
+    static const struct advice loss = {FINDING_CRITICAL, "Do not empty any node. See \"A master that lost data\" in docs/repair.md."};
     static const struct advice copy = {FINDING_CRITICAL, "See \"A clone\" in docs/clones.md."};
     static const struct advice old = {
         FINDING_CRITICAL,
@@ -142,6 +140,10 @@ void check_health(struct inspection *in, const struct inspected *n)
         inspection_report(in, n, copy, "The node's directory is a copy of another node's.");
     if (info_text_is(n->info, "node_identity", "rolled_back"))
         inspection_report(in, n, old, "The node has been rolled back to a snapshot, and has not caught up.");
+    if (info_text_is(n->info, "data_loss_detected", "1") && info_text_is(n->info, "role", "slave"))
+        inspection_report(in, n, loss, "The replica has kept its data, but its master has lost data.");
+    else if (info_text_is(n->info, "data_loss_detected", "1"))
+        inspection_report(in, n, loss, "The master of this shard has lost data.");
     for (size_t i = 0; i < sizeof symptoms / sizeof *symptoms; i++)
         if (info_text_number(n->info, symptoms[i].field) != 0)
             inspection_report(in, n, symptoms[i].advice, "%s", symptoms[i].problem);
