@@ -5,7 +5,7 @@ import shutil
 import time
 from pathlib import Path
 
-from harness.clones import saved_version, serving_master, shard, snapshot_of, version_in
+from harness.clones import readdress, saved_version, serving_master, shard, snapshot_of, version_in
 from harness.cluster_tool import tool
 from harness.group import Group
 from harness.in_sync import Appender, ask, field, wait_field, wait_in_sync
@@ -135,14 +135,6 @@ def node_of_cloned_group() -> None:
             master = serving_master([node.start() for node in others])
             wait_in_sync(master, *[node for node in (*others, original.start()) if node is not master])
             equal([field(node, "node_identity") for node in others] + [ask(master, "GET", "key")], ["ok", "ok", "production"])
-
-
-def readdress(clone: Server, nodes: list[Server], clones: list[Server]) -> None:
-    """Replaces the addresses of the nodes in the clone's nodes.conf by those of their clones."""
-    text = (saved := Path(clone.folder, "nodes.conf")).read_text()
-    for node, its_clone in zip(nodes, clones):
-        text = text.replace(f":{node.port}@{node.port + 10000}", f":{its_clone.port}@{its_clone.port + 10000}")
-    saved.write_text(text)
 
 
 def master_of_cloned_cluster(nodes: list[Server]) -> tuple[Server, Server]:

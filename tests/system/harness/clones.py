@@ -3,7 +3,7 @@ import contextlib
 import re
 import shutil
 import signal
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -36,6 +36,14 @@ def snapshot_of(node: Server) -> str:
     shutil.copytree(node.folder, folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("node.conf", "server.log"))
     node.process.send_signal(signal.SIGCONT)
     return str(folder)
+
+
+def readdress(clone: Server, nodes: Sequence[Server], clones: Sequence[Server]) -> None:
+    """Replaces the addresses of the nodes in the clone's nodes.conf by those of their clones."""
+    text = (saved := Path(clone.folder, "nodes.conf")).read_text()
+    for node, its_clone in zip(nodes, clones):
+        text = text.replace(f":{node.port}@{node.port + 10000}", f":{its_clone.port}@{its_clone.port + 10000}")
+    saved.write_text(text)
 
 
 def roll_back(node: Server, snapshot: str) -> None:
