@@ -141,6 +141,7 @@ void activity_fini(struct activity *a)
 {
     buf_free(&a->removed);
     buf_free(&a->listed);
+    buf_free(&a->standby_removals);
 }
 
 /* The table drops an address at which another node answers, such as one of a restored cluster. The standby copies still have it. */
@@ -186,14 +187,52 @@ static enum err watch(const struct admin *a, const struct census *c, struct net_
     return OK;
 }
 
+/* The standby nodes have the active region's list of removed nodes too, and outlast that region. */
+static enum err ask_standby(const struct admin *a, const struct census *c, struct net_call *calls, struct activity *out)
+{
+    const uint64_t generation = info_text_number(census_info(&c->nodes[c->seed]), "region_generation");
+    size_t count = 0;
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && c->kind == CENSUS_CLUSTER; n++)
+        if (n->row.is_standby && n->answered && info_text_number(census_info(n), "region_generation") >= generation)
+            calls[count++].to = n->endpoint;
+    TRY(ask(a, calls, count));
+    for (size_t i = 0; i < count; i++) {
+        const struct slice removed = info_text_field(text_of(&calls[i], ASK_STATUS), "removed_nodes");
+
+        buf_append_format(&out->standby_removals, "%s %.*s\n", NET_ENDPOINT_TEXT(&calls[i].to), (int)removed.size,
+                          removed.size > 0 ? (const char *)removed.data : "");
+    }
+    return OK;
+}
+
+struct slice activity_standby_remover(const struct activity *a, struct slice ids)
+{
+    while (ids.size > 0) {
+        char id[NODE_TABLE_ID_SIZE];
+
+        if (!node_table_read_id(slice_take(&ids, ','), id))
+            continue;
+        for (struct slice rest = buf_slice(&a->standby_removals); rest.size > 0;) {
+            struct slice removed = slice_take(&rest, '\n'), address = slice_take(&removed, ' ');
+
+            if (info_text_lists(removed, id))
+                return address;
+        }
+    }
+    return (struct slice){0};
+}
+
 enum err activity_probe(const struct admin *a, const struct census *c, struct activity *out)
 {
-    struct net_call *calls = xcalloc(2 * c->count, sizeof *calls);
+    struct net_call *calls = xcalloc(3 * c->count, sizeof *calls);
     enum err e;
 
     *out = (struct activity){0};
     e = watch(a, c, calls, calls + c->count, out);
-    for (size_t i = 0; i < 2 * c->count; i++)
+    if (e == OK && out->answering[0] == '\0')
+        e = ask_standby(a, c, calls + 2 * c->count, out);
+    for (size_t i = 0; i < 3 * c->count; i++)
         net_call_fini(&calls[i]);
     free(calls);
     return e;

@@ -14,6 +14,7 @@ struct activity {
     char use[ACTIVITY_TEXT_SIZE];       /* why the region counts as being in use; "" if it is gone or has proved to be idle */
     bool has_removed_standby;           /* a group has removed all its standby nodes */
     struct buf removed, listed;         /* the IDs that the answering nodes have removed, and those of their standby nodes, with commas */
+    struct buf standby_removals;        /* if that region is silent: a line for each standby node, with its address and the removed IDs */
 };
 
 /* The seed of the census is a standby node. This takes a few seconds. Finish `out` in any case. */
@@ -26,5 +27,8 @@ bool activity_has_removed(const struct activity *a, struct slice ids);
 
 /* False for the commands of nodes, tools and monitoring. The name is in lower case, and may be followed by "|subcommand". */
 bool activity_is_application_command(struct slice name);
+
+/* The address of a standby node which knows that one of these nodes has been removed, or an empty slice. */
+struct slice activity_standby_remover(const struct activity *a, struct slice ids);
 
 #endif

@@ -111,9 +111,10 @@ static void print_plan(const struct takeover *t, struct slice plan)
 }
 
 /* In a cluster, the new masters decide whether the active region accepts a promotion. In a group, all nodes that take part do. */
-static void check_masters(struct takeover *t, struct slice plan)
+static enum err check_masters(struct takeover *t, struct slice plan)
 {
     struct buf ids = {0};
+    struct slice remover;
 
     while (plan.size > 0) {
         struct slice line = slice_take(&plan, '\n');
@@ -124,7 +125,14 @@ static void check_masters(struct takeover *t, struct slice plan)
         }
     }
     t->is_removed |= !t->is_group && activity_has_removed(&t->active, buf_slice(&ids));
+    remover = activity_standby_remover(&t->active, buf_slice(&ids));
     buf_free(&ids);
+    if (remover.size == 0 || t->arguments->force)
+        return OK;
+    return err_set(ERR_INVALID,
+                   "a node that would take over has been replaced or removed, as the standby node %.*s reports, so nothing was changed. "
+                   "Name that standby node instead. If the removed node has the only copy, add --force",
+                   (int)remover.size, (const char *)remover.data);
 }
 
 static enum err require_membership(const struct takeover *t)
@@ -147,8 +155,9 @@ static enum err show_plan(struct takeover *t)
 
     TRY(admin_ask(&t->session->admin, &t->coordinator, &plan, words, t->arguments->force ? 4 : 3));
     print_plan(t, buf_slice(&plan.text));
-    check_masters(t, buf_slice(&plan.text));
-    e = require_membership(t);
+    e = check_masters(t, buf_slice(&plan.text));
+    if (e == OK)
+        e = require_membership(t);
     if (e == OK && !info_text_is(buf_slice(&plan.text), "possible", "1") && (t->is_promotion || t->arguments->simulate))
         e = err_set(ERR_INVALID, "%s", PRINTABLE(info_text_field(buf_slice(&plan.text), "refusal")));
     answer_free(&plan);

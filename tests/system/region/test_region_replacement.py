@@ -139,3 +139,24 @@ def copy_of_stopped_member() -> None:
         for clone in known, unaware.start():
             text = tool("add", master.address, clone.address, status=1)
             true(f"{clone.address} has the node ID of the member {original.address}" in text and "empty that directory" in text, text)
+
+
+@test("after a disaster, promote refuses a cluster's standby nodes that were replaced while they were down")
+def replaced_before_disaster() -> None:
+    with RegionCluster(shards=1, copies=3) as r:
+        (master,), (*replaced, kept) = r.masters(), r.west
+        write(r, "old")
+        r.wait_caught_up()
+        ids = [node.id for node in replaced]
+        r.kill(replaced)
+        for each in ids:
+            must(master, "CLUSTER", "FORGET", each)
+        wait_until(lambda: all(each in ask(kept, "CLUSTER", "REGION", "STATUS") for each in ids), 60, "the standby knows of the removals")
+        write(r, "new")
+        r.wait_caught_up()
+        r.kill([master])
+        r.start(replaced)
+        text = tool("promote", replaced[0].address, "--yes", status=1)
+        true(f"as the standby node {kept.address} reports" in text, text)
+        wait_until(lambda: run("promote", kept.address, "--yes").returncode == 0, 60, "the present standby is promoted", 1)
+        wait_until(lambda: ask(kept, "GET", "new") == "1", 60, "it serves the later write")
