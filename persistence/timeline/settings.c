@@ -51,6 +51,8 @@ static void line_take(struct settings *s, struct slice name, struct slice value)
             s->group_id[0] = '\0';
     } else if (slice_is(name, "group-name")) {
         text_take(s->group_name, sizeof s->group_name, value);
+    } else if (slice_is(name, "region")) {
+        text_take(s->region, sizeof s->region, value);
     }
 }
 

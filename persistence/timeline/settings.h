@@ -18,7 +18,9 @@
  *   generation-since <unix ms>
  *   generation-confirmed <unix ms>     if it is known: struct archive_generation
  *   standby removed            only if the node was a master whose region had removed its standby, and had no other
+ *   region <name>              only if the node has one
  *   neighbour <host:port>      for its master and for each connected replica
+ *   standby-node <host:port>   for each standby node of its cluster or group; `standby-node-tls` has the TLS port
  */
 #ifndef CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
 #define CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
@@ -27,8 +29,10 @@
 #include "persistence/archive_notes.h"
 
 #define SETTINGS_PATH "log/settings"
+#define SETTINGS_STANDBY_NODE "standby-node "
+#define SETTINGS_STANDBY_NODE_TLS "standby-node-tls "
 
-enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65 };
+enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65, SETTINGS_REGION_SIZE = 27 };
 
 /* Zeroed: the backup does not record them. */
 struct settings {
@@ -40,6 +44,7 @@ struct settings {
     msec_t last_frame_ms, shard_agreed_ms;
     struct archive_generation generation;
     char group_id[SETTINGS_GROUP_ID_SIZE], group_name[SETTINGS_GROUP_NAME_SIZE]; /* "": not in a group */
+    char region[SETTINGS_REGION_SIZE];                                           /* "": none, or not recorded */
 };
 
 struct settings settings_parse(struct slice text);

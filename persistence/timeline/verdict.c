@@ -332,8 +332,8 @@ static void handover_add(struct judge *j, unsigned slot, const char *running_at)
 {
     if (running_at != NULL)
         lack_add(j->lacks, slot, LACK_HANDOVER,
-                 "the master at %s is running and has not archived here, so its later writes are not restored. Give it a working "
-                 "archive-repository (see INFO archive there), and take a backup",
+                 "the master at %s is running and has not archived here, so its later writes are not restored. Unless it uses the "
+                 "repository of another region, give it a working archive-repository (see INFO archive there), and take a backup",
                  running_at);
     else
         lack_add(j->lacks, slot, LACK_HANDOVER,

@@ -34,6 +34,7 @@ struct slot_record {
     char node[ARCHIVE_NODE_ID_BYTES + 1];
     struct buf peers;
     struct archive_generation generation;
+    struct buf standby_nodes; /* struct routing_node */
     bool has_standby, standby_is_reached, is_first_master;
     msec_t confirmed_ms;
     msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
@@ -74,6 +75,7 @@ void slot_record_free(struct slot_record *r)
         return;
     pthread_mutex_destroy(&r->lock);
     buf_free(&r->peers);
+    buf_free(&r->standby_nodes);
     buf_free(&r->ranges);
     free(r->pending.all);
     free(r);
@@ -229,6 +231,14 @@ static void masters_take(struct slot_record *r, const struct cluster_map *map)
     r->masters = digest;
 }
 
+static void standby_nodes_take(struct slot_record *r, const struct cluster_map *map)
+{
+    buf_clear(&r->standby_nodes);
+    for (size_t i = 0; i < map->node_count; i++)
+        if (map->nodes[i].standby)
+            buf_append(&r->standby_nodes, &map->nodes[i], sizeof map->nodes[i]);
+}
+
 void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint64_t epoch)
 {
     struct archive_change when = {.epoch = epoch};
@@ -267,6 +277,7 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     r->has_slots = any != 0;
     r->is_first_master = map->owner[lowest] == map->myself;
     masters_take(r, map);
+    standby_nodes_take(r, map);
     r->has_open = memchr(states, ARCHIVE_SLOT_MIGRATING, SLOTS) != NULL || memchr(states, ARCHIVE_SLOT_IMPORTING, SLOTS) != NULL;
     pthread_mutex_unlock(&r->lock);
     if (emptied)
@@ -336,6 +347,13 @@ void slot_record_standby_unknown(struct slot_record *r)
         r->confirmed_ms = ARCHIVE_CONFIRMED_NEVER;
         r->news = true;
     }
+    pthread_mutex_unlock(&r->lock);
+}
+
+void slot_record_standby_nodes(struct slot_record *r, struct buf *out)
+{
+    pthread_mutex_lock(&r->lock);
+    buf_append_slice(out, buf_slice(&r->standby_nodes));
     pthread_mutex_unlock(&r->lock);
 }
 

@@ -30,6 +30,9 @@ void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence
 /* This node knows no standby node, but cannot rule out that there is one. */
 void slot_record_standby_unknown(struct slot_record *r);
 
+/* Appends a struct routing_node for each standby node of a cluster. */
+void slot_record_standby_nodes(struct slot_record *r, struct buf *out);
+
 /* How often the whole standby has come into reach. It may have been promoted and rolled back in between. */
 uint64_t slot_record_standby_returns(struct slot_record *r);
 

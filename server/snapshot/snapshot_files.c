@@ -9,12 +9,14 @@
 #include "base/folder.h"
 #include "base/hash.h"
 #include "cluster/model/step.h"
+#include "cluster/routing.h"
 #include "engine/set/copy/image.h"
 #include "engine/set/set.h"
 #include "engine/store/damage.h"
 #include "engine/store/image.h"
 #include "persistence/atomic_file.h"
 #include "persistence/segment_dir.h"
+#include "persistence/timeline/settings.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
@@ -224,11 +226,45 @@ static void generation_append(struct node *n, struct buf *text)
         buf_append_str(text, "standby removed\n");
 }
 
+static void address_append(struct buf *text, const char *prefix, const char *host, unsigned port)
+{
+    if (host[0] != '\0' && port != 0 && text->size < SETTINGS_BYTES_ENOUGH)
+        buf_append_format(text, "%s%s:%u\n", prefix, host, port);
+}
+
+/* After the loss of this region, only these addresses lead to the masters that have gone on. */
+static void standby_nodes_append(struct node *n, struct buf *text)
+{
+    struct group_view view = {.node_count = 0};
+    struct buf nodes = {0};
+
+    if (node_is_group(n))
+        group_view_get(n, &view);
+    for (const struct group_view_node *p = view.nodes; p < view.nodes + view.node_count; p++) {
+        const bool has_ports = p->port != 0 || p->tls_port != 0;
+
+        if (!p->standby || p->witness)
+            continue;
+        address_append(text, SETTINGS_STANDBY_NODE, p->host, has_ports ? p->port : p->listed_port);
+        address_append(text, SETTINGS_STANDBY_NODE_TLS, p->host, has_ports ? p->tls_port : p->listed_port);
+    }
+    slot_record_standby_nodes(snapshots_slot_record(node_snapshots(n)), &nodes);
+    for (size_t at = 0; at < nodes.size; at += sizeof(struct routing_node)) {
+        struct routing_node p;
+
+        memcpy(&p, nodes.data + at, sizeof p);
+        address_append(text, SETTINGS_STANDBY_NODE, p.ip, p.port);
+        address_append(text, SETTINGS_STANDBY_NODE_TLS, p.ip, p.tls_port);
+    }
+    buf_free(&nodes);
+}
+
 /* The mode belongs to the shard, and may be on although this node's directive is not. */
 static enum err write_settings(struct node *n, const struct snapshot_files *f, const struct log_copy *log)
 {
     const lsn_t last_change = wal_last_change(log->wal);
     const bool cut_off = is_cut_off(n);
+    const struct region_status region = repl_region(node_replication(n));
     struct group_view view;
     struct buf text = {0};
     msec_t agreed_ms;
@@ -254,7 +290,10 @@ static enum err write_settings(struct node *n, const struct snapshot_files *f, c
     }
     if (!cut_off) /* the data of a replica that does not follow its master yet may be of an earlier generation than the node */
         generation_append(n, &text);
+    if (region.name[0] != '\0')
+        buf_append_format(&text, "region %s\n", region.name);
     repl_append_neighbours(node_replication(n), "neighbour ", SETTINGS_BYTES_ENOUGH, &text);
+    standby_nodes_append(n, &text);
     e = atomic_file_write(vfs_posix(), log->dir, "settings", buf_slice(&text));
     buf_free(&text);
     return e;

@@ -1,13 +1,15 @@
 /*
- * running.c - asks the node that the operator has named, the nodes of the newest backup and their neighbours, and the masters they name.
+ * running.c - asks the node that the operator has named, the nodes that the newest backup records, and the masters that they name.
  *
- * A copy of a repository is overdue too. So a master that archives without a fault, to whichever repository, is no reason to refuse.
+ * A copy of a repository is overdue too. So a master that archives without a fault, to whichever repository, is no reason to refuse,
+ * unless it is in another region that has become active since.
  */
 #include "tools/snapshot/timeline/running.h"
 
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/timestamp.h"
+#include "persistence/frame.h"
 #include "persistence/restored.h"
 #include "tools/snapshot/client/group_info.h"
 #include "tools/snapshot/client/nodes.h"
@@ -171,6 +173,41 @@ static bool is_same_shard(const struct search *s, size_t running, size_t silent)
            ((o->cluster || o->group_id != NULL) && catalog_descends(s->catalog, silent, running, &(lsn_t){0}));
 }
 
+static bool time_take(void *time_ms, const struct frame *f)
+{
+    *(msec_t *)time_ms = f->head.time_ms;
+    return false;
+}
+
+/* Whether the owner has removed its standby, or has found a promotion undone, after a node had left its log at `end`. */
+static bool is_discarded(const struct search *s, size_t history, lsn_t end)
+{
+    const struct catalog *c = s->catalog;
+    msec_t confirmed_ms = 0;
+
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
+        if (c->histories[r->history].owner == s->owner && r->notes.generation.confirmed_ms > confirmed_ms)
+            confirmed_ms = r->notes.generation.confirmed_ms;
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count && confirmed_ms > ARCHIVE_CONFIRMED_NEVER; r++) {
+        msec_t lacked_ms = INT64_MAX;
+
+        if (catalog_descends(c, r->history, history, &(lsn_t){0}) && catalog_frames(c, r, end, time_take, &lacked_ms) == OK &&
+            lacked_ms < confirmed_ms)
+            return true;
+    }
+    return false;
+}
+
+/* Whether another region than that of the newest backup has become active since this history. */
+static bool is_promoted(const struct search *s, const struct answer *info, size_t history)
+{
+    const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
+
+    return info_is(info, "region_role", "active") && (newest == NULL || !info_is(info, "region_name", newest->settings.region)) &&
+           s->catalog->histories[history].generation.number != 0 &&
+           (uint64_t)info_number(info, "region_generation") > s->catalog->histories[history].generation.number;
+}
+
 /* Returns whether the node is one of the owner's. */
 static bool node_judge(struct search *s, const struct answer *info, const char *address)
 {
@@ -178,15 +215,20 @@ static bool node_judge(struct search *s, const struct answer *info, const char *
     lsn_t end;
     const size_t history = history_of(c, info, &end);
 
-    if (history == CATALOG_NONE || c->histories[history].owner != s->owner)
+    if (history == CATALOG_NONE || c->histories[history].owner != s->owner || info_is(info, "region_rehearsal", "1"))
         return false;
-    for (struct silence *silence = s->silences; silence < s->silences + s->count && info_is(info, "role", "master"); silence++) {
+    if (is_promoted(s, info, history) &&
+        ((uint64_t)info_number(info, "region_generation") == c->options.ignored_generation || is_discarded(s, history, end)))
+        return false;
+    if (!info_is(info, "role", "master") || info_is(info, "region_role", "standby"))
+        return true;
+    for (struct silence *silence = s->silences; silence < s->silences + s->count; silence++) {
         const struct catalog_run *last = c->histories[silence->history].last_run;
 
         if (!is_same_shard(s, history, silence->history))
             continue;
         silence->has_answered = true;
-        if (archives_well(info, last)) {
+        if (archives_well(info, last) && !is_promoted(s, info, silence->history)) {
             silence->is_archived_elsewhere = true;
         } else if (has_more_log(&c->histories[history], end, info) && !(s->accepts_backups && needs_no_archive(info, last))) {
             snprintf(silence->master, sizeof silence->master, "%s", address);
@@ -267,7 +309,7 @@ static void node_ask(struct search *s, const struct link_options *o, bool follow
 
     if (clock_steady_ms() > s->deadline_ms || !address_add(s, o) || link_open(o, &l) != OK)
         return;
-    if (link_ask(l, &info, "INFO", "replication", "archive", "backup", "group") == OK) {
+    if (link_ask(l, &info, "INFO", "replication", "archive", "backup", "group", "region") == OK) {
         const bool is_own = node_judge(s, &info, link_address(l));
 
         if (follows && (is_own || !o->no_login))
@@ -294,17 +336,23 @@ static void address_ask(struct search *s, const struct link_options *o, struct s
     other_ask(s, o, text + has_brackets, colon + 1, true);
 }
 
-static void recorded_ask(struct search *s, const struct link_options *o, const struct manifest *m)
+/* Each region has its own time limit, because the addresses of a lost one may use it up. */
+static void recorded_ask(struct search *s, const struct link_options *o, const struct manifest *m, bool standby)
 {
+    const char *prefix = !standby ? "neighbour " : o->tls ? SETTINGS_STANDBY_NODE_TLS : SETTINGS_STANDBY_NODE;
+
+    if (standby)
+        s->deadline_ms = clock_steady_ms() + SEARCH_MS_MAX;
     for (const struct manifest_node *n = m->nodes; n < m->nodes + m->count && clock_steady_ms() <= s->deadline_ms; n++) {
         struct buf settings = {0};
 
-        address_ask(s, o, slice_str(n->address));
+        if (!standby)
+            address_ask(s, o, slice_str(n->address));
         if (stored_read_small(s->catalog->stored, n, SETTINGS_PATH, &settings) == OK)
             for (struct slice rest = buf_slice(&settings); rest.size > 0;) {
                 struct slice line = slice_take(&rest, '\n');
 
-                if (slice_skip(&line, "neighbour "))
+                if (slice_skip(&line, prefix))
                     address_ask(s, o, line);
             }
         buf_free(&settings);
@@ -331,8 +379,10 @@ void running_ask(struct catalog *c, size_t owner, struct running_access access)
     if (s.count > 0 && access.logs_in)
         node_ask(&s, &o, true);
     o.no_login = true;
-    if (s.count > 0 && c->owners[owner].newest != NULL)
-        recorded_ask(&s, &o, &c->owners[owner].newest->manifest);
+    if (s.count > 0 && c->owners[owner].newest != NULL) {
+        recorded_ask(&s, &o, &c->owners[owner].newest->manifest, false);
+        recorded_ask(&s, &o, &c->owners[owner].newest->manifest, true);
+    }
     for (const struct silence *silence = s.silences; silence != s.silences + s.count; silence++) {
         if (silence->master[0] == '\0' || silence->is_archived_elsewhere) {
             has_warned_of_lock = has_warned_of_lock || lock_warn(&s, silence);

@@ -20,7 +20,7 @@ struct running_access {
     bool accepts_backups;            /* an operator may have chosen backups without an archive; a restore still lacks the later writes */
 };
 
-/* Sets `running_at` of the owner's histories, and warns of each overdue archive that remains unexplained. It takes about 10 s at most. */
+/* Sets `running_at` of the owner's histories, and warns of each overdue archive that remains unexplained. It takes up to 10 s a region. */
 void running_ask(struct catalog *c, size_t owner, struct running_access access);
 
 #endif
