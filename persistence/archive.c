@@ -98,7 +98,8 @@ static enum err record_save(struct vfs *vfs, const char *dir, const struct archi
     return save_as(vfs, path, file, r);
 }
 
-static enum err record_is_current(struct vfs *vfs, const char *dir, const struct archive_run *r, const char *file, bool *out)
+/* *out is zeroed if there is no such record. */
+static enum err record_load(struct vfs *vfs, const char *dir, const struct archive_run *r, const char *file, struct archive_run *out)
 {
     char path[VFS_PATH_MAX], name[ARCHIVE_NAME_BYTES + 8];
     struct archive_run saved = {.reached = 0};
@@ -111,8 +112,17 @@ static enum err record_is_current(struct vfs *vfs, const char *dir, const struct
     if (e == OK && archive_parse(buf_slice(&text), name, &saved) != OK)
         e = err_set(ERR_CORRUPT, "the file was altered or truncated, and may be deleted");
     buf_free(&text);
-    *out = e == OK && saved.reached == r->reached && saved.reached_ms == r->reached_ms;
+    *out = e == OK ? saved : (struct archive_run){.reached = 0};
     return e == OK || e == ERR_NOT_FOUND ? OK : err_context(e, "%s/%s", path, file);
+}
+
+static enum err record_is_current(struct vfs *vfs, const char *dir, const struct archive_run *r, const char *file, bool *out)
+{
+    struct archive_run saved;
+    const enum err e = record_load(vfs, dir, r, file, &saved);
+
+    *out = saved.replid[0] != '\0' && saved.reached == r->reached && saved.reached_ms == r->reached_ms;
+    return e;
 }
 
 enum err archive_save_stop(struct vfs *vfs, const char *dir, const struct archive_run *r)
@@ -133,6 +143,33 @@ enum err archive_save_replacement(struct vfs *vfs, const char *dir, const struct
 enum err archive_is_replaced(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out)
 {
     return record_is_current(vfs, dir, r, ARCHIVE_REPLACED_FILE, out);
+}
+
+enum err archive_save_unarchived(struct vfs *vfs, const char *dir, const struct archive_run *r)
+{
+    return record_save(vfs, dir, r, ARCHIVE_UNARCHIVED_FILE);
+}
+
+enum err archive_is_unarchived(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out)
+{
+    return record_is_current(vfs, dir, r, ARCHIVE_UNARCHIVED_FILE, out);
+}
+
+enum err archive_save_wait(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t time_ms)
+{
+    struct archive_run later = *r;
+
+    later.reached_ms = time_ms;
+    return record_save(vfs, dir, &later, ARCHIVE_UNARCHIVED_FILE);
+}
+
+enum err archive_load_wait(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t *out)
+{
+    struct archive_run saved;
+
+    TRY(record_load(vfs, dir, r, ARCHIVE_UNARCHIVED_FILE, &saved));
+    *out = saved.reached_ms;
+    return OK;
 }
 
 /* ---- All runs ---- */

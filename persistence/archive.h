@@ -4,7 +4,9 @@
  *   log/<replid>-<first>.run    a run: what one master wrote of the history <replid>, from position <first> (20 digits) on, without a gap
  *   log/<replid>-<first>/       its segments, sealed (persistence/segment.h), `history` (persistence/history.h)
  *                               and `notes` (persistence/archive_notes.h). `stopped` and `replaced` are copies of the run's text, made at
- *                               its master's last clean stop, and by a node that has seen another master take over without archiving
+ *                               its master's last clean stop, and by a node that has seen another master take over without archiving.
+ *                               `unarchived` is a copy by a node that has seen the master serve on without archiving. A master whose round
+ *                               cannot advance writes it with the present time instead, which shows that it still archives
  *
  * The text of a run is replaced as a whole when more has been archived:
  *
@@ -26,6 +28,7 @@ enum { ARCHIVE_NAME_BYTES = HISTORY_ID_BYTES + 1 + 20, ARCHIVE_GENERATION = 1, A
 #define ARCHIVE_FOLDER "log"
 #define ARCHIVE_STOPPED_FILE "stopped"
 #define ARCHIVE_REPLACED_FILE "replaced"
+#define ARCHIVE_UNARCHIVED_FILE "unarchived"
 /* As the `boot` of a run's history, this says that the run has notes from its first round on. Versions before 0.9 leave that line empty. */
 #define ARCHIVE_BOOT_NOTED "noted"
 
@@ -81,6 +84,14 @@ enum err archive_has_stopped(struct vfs *vfs, const char *dir, const struct arch
 /* Records that the run's end is not the latest state, because its master has a successor. Any later round makes the record void. */
 enum err archive_save_replacement(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
 enum err archive_is_replaced(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out) WARN_UNUSED;
+
+/* Records that the run's master serves its slots and no longer archives. Any later round makes the record void. */
+enum err archive_save_unarchived(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
+enum err archive_is_unarchived(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out) WARN_UNUSED;
+
+/* Replaces that record by the time of a round that could not advance. Only a loaded time after r->reached_ms is of such a round. */
+enum err archive_save_wait(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t time_ms) WARN_UNUSED;
+enum err archive_load_wait(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t *out) WARN_UNUSED;
 
 /* The text, and back. */
 void archive_format(const struct archive_run *r, struct buf *out);

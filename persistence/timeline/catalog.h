@@ -16,6 +16,7 @@
 
 enum { CATALOG_OWNER_ID_BYTES = 8 };
 enum { CATALOG_SILENCE_MS_MAX = 30000 }; /* beyond its archive-interval, for a master that still runs */
+enum { CATALOG_OVERDUE_MS = 15000 };     /* beyond its archive-interval, until a master is suspected to have stopped archiving */
 enum { CATALOG_SUCCESSOR_MS = 10000 };   /* the time that a new master or owner of a slot gets to archive, which it does at once */
 
 struct catalog_history {
@@ -53,6 +54,7 @@ struct catalog_run {
     bool shortened;  /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
     bool lost_notes; /* there are none, although its master must have written them */
     bool replaced;   /* another node has recorded that its master has a successor. It is read only if no successor is known */
+    bool unarchived; /* another master has recorded that its master serves on without archiving (unarchived.h) */
     struct archive_notes notes;
     msec_t *moved_ms;                  /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
     msec_t moves_from_ms, moves_to_ms; /* outside this time, its shard had the slots with which the notes begin */

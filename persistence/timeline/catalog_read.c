@@ -13,6 +13,7 @@
 #include "persistence/timeline/peers.h"
 #include "persistence/timeline/removed.h"
 #include "persistence/timeline/stale.h"
+#include "persistence/timeline/unarchived.h"
 #include "persistence/wal_reader.h"
 
 #include <inttypes.h>
@@ -450,6 +451,8 @@ enum err catalog_read_with(struct stored r, struct catalog_options o, struct cat
         c->log_damage = error_copy();
     replaced_runs_shorten(c);
     stale_find(c);
+    if (c->log_damage == NULL && unarchived_read(c) != OK)
+        c->log_damage = error_copy();
     if (o.ignored_generation != 0 && !has_discarded(c, o.ignored_generation)) {
         catalog_free(c);
         return err_set(ERR_INVALID, "the repository shows no promotion that began generation %" PRIu64, o.ignored_generation);

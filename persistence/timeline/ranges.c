@@ -5,6 +5,7 @@
 #include "persistence/timeline/ranges.h"
 
 #include "base/alloc.h"
+#include "persistence/timeline/unarchived.h"
 
 #include <stdlib.h>
 
@@ -217,5 +218,5 @@ enum err ranges_check_present(const struct catalog *c, size_t owner)
 
 enum err ranges_check_running(const struct catalog *c, size_t owner, bool *settled)
 {
-    return end_check(c, owner, CATALOG_SUCCESSOR_MS, settled);
+    return end_check(c, owner, unarchived_exists(c, owner) ? 0 : CATALOG_SUCCESSOR_MS, settled);
 }

@@ -328,13 +328,23 @@ static bool ends_with_handover(const struct catalog *c, size_t history)
     return catalog_is_end(c, history) && (last->notes.stepped_down || last->replaced);
 }
 
-static void handover_add(struct judge *j, unsigned slot, const char *running_at)
+static bool is_unarchived(const struct catalog_history *h)
 {
-    if (running_at != NULL)
+    return h->last_run != NULL && h->last_run->unarchived;
+}
+
+static void handover_add(struct judge *j, unsigned slot, const struct catalog_history *h)
+{
+    if (h->running_at != NULL)
         lack_add(j->lacks, slot, LACK_HANDOVER,
                  "the master at %s is running and has not archived here, so its later writes are not restored. Unless it uses the "
                  "repository of another region, give it a working archive-repository (see INFO archive there), and take a backup",
-                 running_at);
+                 h->running_at);
+    else if (is_unarchived(h))
+        lack_add(j->lacks, slot, LACK_HANDOVER,
+                 "node %s has gone on serving its slots and has not archived here, so its later writes are not restored. Give it a "
+                 "working archive-repository (see INFO archive there), and take a backup",
+                 h->last_run->notes.node);
     else
         lack_add(j->lacks, slot, LACK_HANDOVER,
                  "a master was replaced by one that has not archived here, so later writes are not restored. Its successor may "
@@ -348,11 +358,12 @@ static void handovers_check(struct judge *j, const struct catalog_backup *b, con
         const size_t history = s->until.wanted ? s->history : b->histories[s->node - b->manifest.nodes];
         const struct catalog_history *h = &j->catalog->histories[history];
 
-        if (h->running_at == NULL && !(ends_with_handover(j->catalog, history) && (s->until.wanted || h->last_run->replaced)))
+        if (h->running_at == NULL && !is_unarchived(h) &&
+            !(ends_with_handover(j->catalog, history) && (s->until.wanted || h->last_run->replaced)))
             continue;
         for (unsigned slot = 0; slot < SLOTS; slot++)
             if (s->slots[slot] || !s->slots_known)
-                handover_add(j, slot, h->running_at);
+                handover_add(j, slot, h);
     }
 }
 

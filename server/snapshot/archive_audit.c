@@ -1,8 +1,8 @@
 /*
  * archive_audit.c - an audit reads the metadata of all shards, so a master runs one only when it has a reason.
  *
- * The reasons are news in its own run, a failover, and a bad result, which is checked again at growing intervals and after each backup. One
- * master of a cluster also audits periodically, for the sake of what happens to the repository and to the other masters.
+ * The reasons are news in its own run, a failover, another master's run that has stopped, and a bad result, which is checked again at
+ * growing intervals and after each backup. One master of a cluster also audits periodically, for what else happens to the repository.
  */
 #include "server/snapshot/archive_audit.h"
 
@@ -16,6 +16,7 @@
 #include "server/node/node.h"
 #include "server/replication/state/repl_backup_times.h"
 #include "server/snapshot/archive_place.h"
+#include "server/snapshot/overdue.h"
 #include "server/snapshot/replacement.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshots.h"
@@ -43,6 +44,8 @@ struct archive_audit {
     /* The thread's own */
     struct archive_place place;
     msec_t ended_ms, retry_ms;
+    struct overdue_watch watch;
+    uint64_t watched_era;
     uint64_t standby_returns;
     msec_t masters_changed_ms; /* of the last change that it has audited */
     /* Under lock */
@@ -96,6 +99,8 @@ static enum err read_and_judge(struct archive_audit *a, struct stored stored, st
 
         TRY(catalog_read_with(stored, options, &c));
         e = replacement_record_others(snapshots_slot_record(node_snapshots(a->node)), c, h.replid);
+        if (e == OK)
+            e = overdue_record(&a->watch, a->node, c, h.replid);
         judge_own(c, h.replid, r);
         again = r->restorable == RESTORABLE_NO && options.backups_max != 0 && c->backup_count == options.backups_max;
         if (e == OK && r->restorable == RESTORABLE_NO && !again) /* the backup that is missing may only be unreadable for now */
@@ -161,6 +166,24 @@ static void publish(struct archive_audit *a, struct result *r)
     a->result = *r;
 }
 
+/* A new era may have another repository, and begins with an audit. */
+static void others_watch(struct archive_audit *a)
+{
+    uint64_t era;
+
+    pthread_mutex_lock(&a->lock);
+    era = a->era;
+    pthread_mutex_unlock(&a->lock);
+    if (era != a->watched_era)
+        overdue_fini(&a->watch);
+    a->watched_era = era;
+    if (a->place.vfs == NULL || !overdue_look(&a->watch, a->node, a->place.vfs, a->place.dir))
+        return;
+    pthread_mutex_lock(&a->lock);
+    a->has_news = true;
+    pthread_mutex_unlock(&a->lock);
+}
+
 /* Returns how long it has worked. */
 static msec_t look(struct archive_audit *a)
 {
@@ -184,7 +207,7 @@ static msec_t look(struct archive_audit *a)
     }
     a->retry_ms = a->has_news || a->result.settled ? RETRY_FIRST_MS : a->retry_ms < PERIOD_MS / 2 ? 2 * a->retry_ms : PERIOD_MS;
     a->has_news = false;
-    era = a->era;
+    era = a->watched_era = a->era;
     pthread_mutex_unlock(&a->lock);
     audit(a, &r);
     if (r.is_replaced)
@@ -211,6 +234,7 @@ static void run(void *context)
 
         if (paid_ms > now_ms + CREDIT_MS)
             continue;
+        others_watch(a);
         cost_ms = PAUSE_FACTOR * look(a);
         paid_ms = (paid_ms > now_ms ? paid_ms : now_ms) + (cost_ms < PERIOD_MS ? cost_ms : PERIOD_MS);
     }
@@ -276,6 +300,7 @@ struct archive_audit *archive_audit_new(struct node *n)
 void archive_audit_free(struct archive_audit *a)
 {
     background_stop(&a->thread);
+    overdue_fini(&a->watch);
     archive_place_fini(&a->place);
     pthread_mutex_destroy(&a->lock);
     free(a);

@@ -237,6 +237,7 @@ static enum err round_run(struct archiver *a, const char *path)
     msec_t now_ms = clock_ms(CLOCK_REALTIME);
     struct round round = {.end = wal_tail(wal), .time_ms = now_ms};
     struct history h;
+    bool stands_still = false;
     enum err e;
 
     if (node_has_bus(a->node) && repl_data_lost(node_replication(a->node))) /* a restore would take its log for the shard's */
@@ -256,9 +257,14 @@ static enum err round_run(struct archiver *a, const char *path)
     if (e == OK)
         e = archiver_save_notes(a, &a->run);
     if (e == OK) {
-        a->run.reached_ms = complete_until(a, &round);
+        const msec_t reached_ms = complete_until(a, &round);
+
+        stands_still = reached_ms == a->run.reached_ms && reached_ms < now_ms;
+        a->run.reached_ms = reached_ms;
         e = archive_save(a->place.vfs, a->place.dir, &a->run);
     }
+    if (e == OK && stands_still && node_is_cluster(a->node) && is_master(a)) /* for the other masters (overdue.h) */
+        e = archive_save_wait(a->place.vfs, a->place.dir, &a->run, now_ms);
     if (e != OK) { /* the next round looks at what the repository has, and the log */
         a->run.replid[0] = '\0';
         return e;

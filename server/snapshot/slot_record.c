@@ -42,6 +42,7 @@ struct slot_record {
     struct buf ranges; /* struct owned_range, ascending */
     uint64_t masters;  /* a digest of the set of nodes that have slots */
     msec_t masters_ms; /* when that last changed, by the steady clock */
+    msec_t ok_ms;      /* since when the cluster has been up, by the steady clock; 0: it is down */
     uint8_t base[SLOTS], now[SLOTS];
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
@@ -229,6 +230,7 @@ static void masters_take(struct slot_record *r, const struct cluster_map *map)
     if (digest != r->masters)
         r->masters_ms = clock_steady_ms();
     r->masters = digest;
+    r->ok_ms = !map->ok ? 0 : r->ok_ms != 0 ? r->ok_ms : clock_steady_ms();
 }
 
 static void standby_nodes_take(struct slot_record *r, const struct cluster_map *map)
@@ -411,6 +413,22 @@ bool slot_record_successor(struct slot_record *r, const char *former, slot_t slo
     }
     pthread_mutex_unlock(&r->lock);
     return !has_slots && out[0] != '\0';
+}
+
+msec_t slot_record_serving_ms(struct slot_record *r, const char *node)
+{
+    msec_t serving_ms = 0;
+
+    pthread_mutex_lock(&r->lock);
+    for (size_t at = 0; at < r->ranges.size && r->ok_ms != 0 && serving_ms == 0; at += sizeof(struct owned_range)) {
+        struct owned_range range;
+
+        memcpy(&range, r->ranges.data + at, sizeof range);
+        if (strcmp(range.master, node) == 0)
+            serving_ms = clock_steady_ms() - (r->ok_ms > r->masters_ms ? r->ok_ms : r->masters_ms);
+    }
+    pthread_mutex_unlock(&r->lock);
+    return serving_ms;
 }
 
 bool slot_record_is_first_master(struct slot_record *r)

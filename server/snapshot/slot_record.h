@@ -48,6 +48,9 @@ msec_t slot_record_masters_changed_ms(struct slot_record *r);
 /* Finds the working master that has a slot now. False: there is none, or the former one still serves some slots. */
 bool slot_record_successor(struct slot_record *r, const char *former, slot_t slot, char out[ARCHIVE_NODE_ID_BYTES + 1]);
 
+/* For how long at least a node has been a working master with slots, in a cluster that is up; 0: it is none. */
+msec_t slot_record_serving_ms(struct slot_record *r, const char *node);
+
 /* Whether this node is the master of the lowest assigned slot, or is not in a cluster. */
 bool slot_record_is_first_master(struct slot_record *r);
 

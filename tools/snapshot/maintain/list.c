@@ -5,6 +5,7 @@
 
 #include "base/timestamp.h"
 #include "persistence/timeline/ranges.h"
+#include "persistence/timeline/unarchived.h"
 #include "persistence/timeline/stale.h"
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/repository/repository.h"
@@ -55,7 +56,7 @@ static void owner_print(const struct catalog *c, size_t owner)
     if (ranges.count == 0)
         printf("  nothing can be restored: take a backup\n");
     for (const struct range *r = ranges.all; r != NULL && r < ranges.all + ranges.count; r++) {
-        bool pending = r->gap != NULL && lack_is_early_end(r->lack) && r + 1 == ranges.all + ranges.count;
+        bool pending = r->gap != NULL && lack_is_early_end(r->lack) && r + 1 == ranges.all + ranges.count && !unarchived_exists(c, owner);
 
         printf("  %-12s%s to %s UTC%s%s\n", r->gap == NULL ? "restorable" : pending ? "incomplete" : "gap",
                timestamp_format(r->from_ms, from), timestamp_format(r->to_ms, to), r->gap != NULL ? ": " : "",

@@ -32,6 +32,8 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
         TRY(catalog_check_notes(c, run));
     if (c->histories[run->history].last_run != run || !catalog_is_end(c, run->history)) /* the catalog has read the others */
         TRY(archive_is_replaced(c->vfs, c->log_dir, &run->run, &(bool){false}));
+    if (c->log_damage == NULL)
+        TRY(archive_is_unarchived(c->vfs, c->log_dir, &run->run, &(bool){false}));
     return archive_has_stopped(c->vfs, c->log_dir, &run->run, &(bool){false});
 }
 
@@ -128,6 +130,7 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
     }
     TRY(part_remove(c, path, "/" ARCHIVE_STOPPED_FILE));
     TRY(part_remove(c, path, "/" ARCHIVE_REPLACED_FILE));
+    TRY(part_remove(c, path, "/" ARCHIVE_UNARCHIVED_FILE));
     return part_remove(c, path, "/" HISTORY_FILE);
 }
 

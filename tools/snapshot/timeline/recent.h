@@ -23,7 +23,7 @@ void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct 
 enum err recent_read_catalog(struct stored r, struct catalog_options o, struct catalog **out) WARN_UNUSED;
 
 /* When the master of a history should archive next; 0: it has never archived, has stepped down, or is overdue. */
-enum { RECENT_OVERDUE_MS = 15000 };
+enum { RECENT_OVERDUE_MS = CATALOG_OVERDUE_MS };
 msec_t recent_round_of(const struct catalog_history *h);
 
 /*

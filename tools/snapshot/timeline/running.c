@@ -24,6 +24,7 @@ enum { REPLY_S_MAX = 2, SEARCH_MS_MAX = 10000 };
 struct silence {
     size_t history;
     bool is_archived_elsewhere, has_answered; /* a master of its shard */
+    bool is_turned_off;                       /* that master says that the operator has chosen backups alone */
     char master[MANIFEST_ADDRESS_MAX];        /* has gone on from it without an archive; "": none is known */
     size_t master_history;                    /* the newest one of that master that the catalog has */
 };
@@ -34,6 +35,7 @@ struct search {
     struct silence *silences;
     size_t count;
     bool accepts_backups;
+    bool has_archiving_master; /* then archiving has not been turned off for the whole owner */
     msec_t deadline_ms;
     struct buf asked;                  /* the addresses, each between two line ends */
     char locked[MANIFEST_ADDRESS_MAX]; /* an address at which a server wants a password; "": none does */
@@ -222,6 +224,7 @@ static bool node_judge(struct search *s, const struct answer *info, const char *
         return false;
     if (!info_is(info, "role", "master") || info_is(info, "region_role", "standby"))
         return true;
+    s->has_archiving_master |= info_is(info, "archive_enabled", "1");
     for (struct silence *silence = s->silences; silence < s->silences + s->count; silence++) {
         const struct catalog_run *last = c->histories[silence->history].last_run;
 
@@ -230,7 +233,8 @@ static bool node_judge(struct search *s, const struct answer *info, const char *
         silence->has_answered = true;
         if (archives_well(info, last) && !is_promoted(s, info, silence->history)) {
             silence->is_archived_elsewhere = true;
-        } else if (has_more_log(&c->histories[history], end, info) && !(s->accepts_backups && needs_no_archive(info, last))) {
+        } else if (has_more_log(&c->histories[history], end, info) && (silence->master[0] == '\0' || !needs_no_archive(info, last))) {
+            silence->is_turned_off = s->accepts_backups && needs_no_archive(info, last);
             snprintf(silence->master, sizeof silence->master, "%s", address);
             silence->master_history = history;
         }
@@ -384,7 +388,7 @@ void running_ask(struct catalog *c, size_t owner, struct running_access access)
         recorded_ask(&s, &o, &c->owners[owner].newest->manifest, true);
     }
     for (const struct silence *silence = s.silences; silence != s.silences + s.count; silence++) {
-        if (silence->master[0] == '\0' || silence->is_archived_elsewhere) {
+        if (silence->master[0] == '\0' || silence->is_archived_elsewhere || (silence->is_turned_off && !s.has_archiving_master)) {
             has_warned_of_lock = has_warned_of_lock || lock_warn(&s, silence);
             if (!has_warned_of_lock)
                 silence_warn(c, silence->history);
