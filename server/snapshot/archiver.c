@@ -20,6 +20,7 @@
 #include "server/replication/repl.h"
 #include "server/replication/state/repl_archived.h"
 #include "server/snapshot/archiver_priv.h"
+#include "server/snapshot/overdue.h"
 #include "server/stat/watch.h"
 
 #include <inttypes.h>
@@ -240,8 +241,11 @@ static enum err round_run(struct archiver *a, const char *path)
     bool stands_still = false;
     enum err e;
 
-    if (node_has_bus(a->node) && repl_data_lost(node_replication(a->node))) /* a restore would take its log for the shard's */
+    if (node_has_bus(a->node) && repl_data_lost(node_replication(a->node))) { /* a restore would take its log for the shard's */
+        if (node_is_cluster(a->node) && archiver_find_repository(a, path) == OK)
+            (void)!overdue_excuse(a->node, a->place.vfs, a->place.dir); /* the next round tries again */
         return err_set(ERR_INVALID, "this master has lost data, and archives nothing while it waits for a replica to take over");
+    }
     if (node_is_group(a->node) && !leads_group(a) && !has_led_group(a) && !log_has_run(a, &round.end))
         return ERR_AGAIN; /* a wiped or replaced node's history is not the group's */
     TRY(archiver_find_repository(a, path));

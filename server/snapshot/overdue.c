@@ -175,3 +175,26 @@ enum err overdue_record(struct overdue_watch *w, struct node *n, struct catalog 
     *w = next;
     return e;
 }
+
+/* An existing record stays, because it is about writes from before the loss. */
+enum err overdue_excuse(struct node *n, struct vfs *vfs, const char *dir)
+{
+    struct archive_run *runs, last = {.reached_ms = 0};
+    bool is_recorded;
+    size_t count;
+
+    TRY(archive_runs(vfs, dir, &runs, &count));
+    for (size_t i = count; i-- > 0;) {
+        struct archive_notes notes = {0};
+
+        if (runs[i].reached_ms > last.reached_ms && archive_notes_load(vfs, dir, &runs[i], &notes) == OK &&
+            slot_record_is_myself(snapshots_slot_record(node_snapshots(n)), notes.node))
+            last = runs[i];
+        archive_notes_free(&notes);
+    }
+    free(runs);
+    if (last.reached_ms == 0)
+        return OK;
+    TRY(archive_is_unarchived(vfs, dir, &last, &is_recorded));
+    return is_recorded ? OK : archive_save_wait(vfs, dir, &last, clock_ms(CLOCK_REALTIME));
+}

@@ -31,4 +31,7 @@ bool overdue_look(struct overdue_watch *w, struct node *n, struct vfs *vfs, cons
 /* For a master with this history: records the stopped runs, in the repository and in the catalog, and watches the catalog's runs. */
 enum err overdue_record(struct overdue_watch *w, struct node *n, struct catalog *c, const char *replid) WARN_UNUSED;
 
+/* For a master that has lost its data and serves nothing, which its peers cannot see: says beside its last run that it is waiting. */
+enum err overdue_excuse(struct node *n, struct vfs *vfs, const char *dir) WARN_UNUSED;
+
 #endif

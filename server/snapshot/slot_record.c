@@ -431,6 +431,16 @@ msec_t slot_record_serving_ms(struct slot_record *r, const char *node)
     return serving_ms;
 }
 
+bool slot_record_is_myself(struct slot_record *r, const char *node)
+{
+    bool is_myself;
+
+    pthread_mutex_lock(&r->lock);
+    is_myself = r->node[0] != '\0' && strcmp(r->node, node) == 0;
+    pthread_mutex_unlock(&r->lock);
+    return is_myself;
+}
+
 bool slot_record_is_first_master(struct slot_record *r)
 {
     bool is_first;

@@ -51,6 +51,9 @@ bool slot_record_successor(struct slot_record *r, const char *former, slot_t slo
 /* For how long at least a node has been a working master with slots, in a cluster that is up; 0: it is none. */
 msec_t slot_record_serving_ms(struct slot_record *r, const char *node);
 
+/* Whether that is the ID of this node of a cluster. */
+bool slot_record_is_myself(struct slot_record *r, const char *node);
+
 /* Whether this node is the master of the lowest assigned slot, or is not in a cluster. */
 bool slot_record_is_first_master(struct slot_record *r);
 

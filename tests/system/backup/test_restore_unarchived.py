@@ -1,4 +1,5 @@
 """One master of a cluster stops archiving. The other masters know whether it serves or is lost, and tell the repository."""
+import shutil
 from pathlib import Path
 
 from harness.cluster import Cluster
@@ -99,21 +100,42 @@ def _() -> None:
         repositories[0].run("restore", "--rejoin", f"--port={port}", "--until=all", "latest", temporary_folder() + "/new")
 
 
-@test("nothing is recorded for a stalled synchronous shard, or for a master with a longer archive-interval", seconds=240)
-def _() -> None:
+def stall(loses_data: bool) -> None:
     repository = Repository()
     with Cluster(3, cluster_node_timeout=3000, **archiving(repository)) as cluster:
         stalled, rare, watching = cluster.nodes
         replica = add_replica(cluster, stalled)
         wait_caught_up(replica, stalled)
+        stalled.options.update(sync_min_copies=2, sync_replication="yes")
         must(stalled, "CONFIG", "SET", "sync-min-copies", 2, "sync-replication", "yes")
         wait_until(lambda: stalled.info("replication")["sync_state"] == "on", 60, "the shard is synchronous")
         repository.backup(stalled)
+        must(stalled, "SET", "{b}", 0)
+        archived(stalled)
         wait_restorable(watching, "1")
         set_interval(rare, 3600)
         replica.kill()
+        if loses_data:
+            stalled.kill()
+            for part in "store", "log":
+                shutil.rmtree(Path(stalled.folder, part))
+            stalled.start()
+            outlast_patience(repository, watching)
+            equal(stalled.info("replication")["data_loss_detected"], "1")
+            equal(keys(repository, "--until=all"), "{b}")
+            return
         with stalled.connect() as c:
             c.send("SET", "{b}", 1)
             outlast_patience(repository, watching)
             true(reached_s(repository, watching) - reached_s(repository, stalled) > 20, "the stalled shard's archive stands still")
             equal((watching.info("archive")["archive_restorable"], watching.info("archive")["archive_gaps"]), ("1", "0"))
+
+
+@test("nothing is recorded for a stalled synchronous shard, or for a master with a longer archive-interval", seconds=240)
+def _() -> None:
+    stall(loses_data=False)
+
+
+@test("nothing is recorded for a master that has returned without its data", seconds=240)
+def _() -> None:
+    stall(loses_data=True)
