@@ -152,11 +152,14 @@ static bool archives_well(const struct answer *info, const struct catalog_run *l
            info_number(info, "archive_lag_seconds") <= (told_s > 0 ? told_s : last->notes.interval_s) + RECENT_OVERDUE_MS / 1000;
 }
 
-/* The operator has turned archiving off, and has gone on with backups alone. */
-static bool needs_no_archive(const struct answer *info, const struct catalog_run *last)
+/* The operator has turned archiving off, and has gone on with backups alone. INFO has the time of a backup in whole seconds. */
+static bool needs_no_archive(const struct search *s, const struct answer *info, const struct catalog_run *last)
 {
+    const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
+    const bool has_later_backup = newest != NULL && newest->manifest.time_ms >= last->run.reached_ms;
+
     return info_is(info, "archive_enabled", "0") && !info_is(info, "archive_restorable", "0") &&
-           info_number(info, "backup_saved_time") >= last->run.reached_ms / 1000;
+           info_number(info, "backup_saved_time") >= last->run.reached_ms / 1000 + !has_later_backup;
 }
 
 static bool has_more_log(const struct catalog_history *h, lsn_t end, const struct answer *info)
@@ -233,8 +236,8 @@ static bool node_judge(struct search *s, const struct answer *info, const char *
         silence->has_answered = true;
         if (archives_well(info, last) && !is_promoted(s, info, silence->history)) {
             silence->is_archived_elsewhere = true;
-        } else if (has_more_log(&c->histories[history], end, info) && (silence->master[0] == '\0' || !needs_no_archive(info, last))) {
-            silence->is_turned_off = s->accepts_backups && needs_no_archive(info, last);
+        } else if (has_more_log(&c->histories[history], end, info) && (silence->master[0] == '\0' || !needs_no_archive(s, info, last))) {
+            silence->is_turned_off = s->accepts_backups && needs_no_archive(s, info, last);
             snprintf(silence->master, sizeof silence->master, "%s", address);
             silence->master_history = history;
         }
