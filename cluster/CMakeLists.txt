@@ -44,6 +44,7 @@ room(cluster
         group/unlisted_standby.c
         group/waiting.c
         identity/admission.c
+        identity/clone_signs.c
         identity/identity_conf.c
         identity/address_probe.c
         identity/self_check.c

@@ -7,18 +7,17 @@
  */
 #include "cluster/identity/admission.h"
 
-#include "cluster/bus/gossip.h"
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/failover_state.h"
+#include "cluster/identity/clone_signs.h"
 #include "cluster/identity/self_check.h"
 #include "cluster/identity/version_leaps.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/ownership/logged_claim.h"
-#include "cluster/region/region.h"
 #include "cluster/region/removal.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
@@ -104,67 +103,6 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
     return has_flag(note, IDENTITY_CONFIRMED) || contradicts_map(c, n, h);
 }
 
-static bool knows_later_state(const struct cluster *c, const struct identity_note *note)
-{
-    return note->addressee == identity_note_addressee(c->myself->id) && self_check_is_contradicted(c, note);
-}
-
-static bool remembers_foreign_start(const struct cluster *c, const struct identity_note *note)
-{
-    return note->addressee == identity_note_addressee(c->myself->id) && version_leaps_is_foreign(c, note->remembered.version) &&
-           !identity_has_bug(c, IDENTITY_BUG_OWN_STARTS_IGNORED);
-}
-
-static bool knows_later_epoch(const struct cluster *c, const struct codec_header *h)
-{
-    bool is_greatest = true;
-
-    for (size_t i = 0; i < c->node_count; i++)
-        is_greatest &= h->config_epoch > c->nodes[i]->config_epoch;
-    return is_greatest || h->current_epoch > c->current_epoch;
-}
-
-/* Whether the process has gone on from a copy of its node's directory. A mere snapshot is behind in everything that it knows. */
-static bool has_diverged(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
-{
-    if (identity_has_bug(c, IDENTITY_BUG_PEER_STARTS_IGNORED))
-        return false;
-    if (watermark_is_behind(&note->own, &n->identity.highest))
-        return knows_later_state(c, note) || knows_later_epoch(c, h);
-    return version_leaps_skip(note->leaps, &n->identity.highest);
-}
-
-/* Whether this node is in touch with the cluster without n, or may soon be. The others would then tell it where n really is. */
-static bool expects_gossip(const struct cluster *c, const struct node *n)
-{
-    unsigned peers = 0, voters = node_is_voter(c->myself);
-
-    for (size_t i = 1; i < c->node_count; i++) {
-        const struct node *other = c->nodes[i];
-        const bool is_up = !node_is(other, NODE_PFAIL | NODE_FAIL) || c->now - other->identity.answered_at < c->config.node_timeout_ms;
-        const bool answers = other != n && identity_has_admitted(c, other) && is_up;
-
-        peers += answers;
-        voters += answers && node_is_voter(other);
-    }
-    if (c->now - c->identity->began < c->config.node_timeout_ms)
-        return true;
-    return peers > 0 && (voters >= node_quorum(c) || node_voters(c) == node_is_voter(n)); /* n may be the only master */
-}
-
-/*
- * Every clone has made a leap. Gossip does not cross generations, so a node of an earlier one must be heard, and so must a promoted one
- * that the whole region has missed for long. Otherwise both regions could stay active.
- */
-static bool is_unverifiable(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
-{
-    if (h->generation < c->generation || identity_has_bug(c, IDENTITY_BUG_UNVERIFIED_TRUSTED))
-        return false;
-    if (n->identity.highest.version == 0)
-        return n->identity.is_newcomer && note->leaps.size > 0 && expects_gossip(c, n);
-    return h->generation == c->generation && version_leaps_begin_after(c, note->leaps, &n->identity.highest) && expects_gossip(c, n);
-}
-
 /* Rule 11. If either node has really gone back in time, the process at the listed address says so when this node dials it. */
 static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
                                    const struct identity_note *note)
@@ -173,7 +111,7 @@ static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n
         return false;
     if (note->run == 0) /* a process without a note might hide the evidence, and the refusal makes it send one */
         return l->identity.run == 0 && l->identity.is_capable && n->identity.highest.version != 0 && h->generation > c->generation;
-    return knows_later_state(c, note) || has_diverged(c, n, h, note) || is_unverifiable(c, n, h, note);
+    return clone_signs_in_group(c, n, h, note);
 }
 
 /* Rule 12. A process without a note might hide the evidence, and the refusal makes it send one. */
@@ -184,7 +122,7 @@ static bool may_be_of_cloned_cluster(const struct cluster *c, const struct node 
         return false;
     if (note->run == 0)
         return l->identity.is_capable && (n->identity.highest.version != 0 || n->identity.is_newcomer);
-    return remembers_foreign_start(c, note) || has_diverged(c, n, h, note) || is_unverifiable(c, n, h, note);
+    return clone_signs_in_cluster(c, n, h, note);
 }
 
 static enum identity_verdict judge(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
@@ -311,32 +249,11 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
 /* A node that was rolled back to before it met the sender meets it again. */
 static void meet_again(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note)
 {
-    if (h->type != CODEC_PING || !is_about_me(c, note) || c->is_confirmed || remembers_foreign_start(c, note))
+    if (h->type != CODEC_PING || !is_about_me(c, note) || c->is_confirmed || clone_signs_knows_my_clone(c, note))
         return;
     self_check_compare(c, h->sender, note);
     if (c->identity->is_rolled_back && !handshake_forgotten(c, h->sender) && !removal_has(c, h->sender))
         handshake_with_sender(c, l, h);
-}
-
-/* The peers of a node that was really rolled back would have told it so. */
-static bool contradicts_peers(const struct cluster *c, const struct identity_note *note)
-{
-    bool is_admitted = false;
-
-    for (size_t i = 1; i < c->node_count; i++)
-        is_admitted |= identity_has_admitted(c, c->nodes[i]) && c->nodes[i]->identity.note.remembered.version != 0;
-    return is_admitted && !c->identity->is_rolled_back && knows_later_state(c, note);
-}
-
-/* Rule 13. The other region of the same generation may reach the same nodes at other addresses. */
-static bool is_of_cloned_cluster(const struct cluster *c, const struct codec_header *h, const struct identity_note *note,
-                                 struct slice message)
-{
-    const bool compares_addresses = strcmp(h->region, c->myself->region) == 0 || !region_generations_match(h->generation, c->generation);
-
-    if (h->type != CODEC_PONG || (h->features & CODEC_FEATURE_IDENTITY) == 0 || identity_has_bug(c, IDENTITY_BUG_STRANGER_TRUSTED))
-        return false;
-    return remembers_foreign_start(c, note) || contradicts_peers(c, note) || (compares_addresses && gossip_names_twin(c, h, message));
 }
 
 bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
@@ -350,7 +267,7 @@ bool admission_takes_stranger(struct cluster *c, struct link *l, const struct co
         meet_again(c, l, h, note);
         return false;
     }
-    if (!node_is(met, NODE_HANDSHAKE) || node_find(c, h->sender) != NULL || !is_of_cloned_cluster(c, h, note, message))
+    if (!node_is(met, NODE_HANDSHAKE) || node_find(c, h->sender) != NULL || !clone_signs_in_stranger(c, h, note, message))
         return false;
     action_log(c, LOG_WARNING, "Ignoring the unknown node %s at %s:%u, because it belongs to a clone of this cluster", h->sender, met->ip,
                h->port);

@@ -8,8 +8,8 @@
  * The same holds the other way round. A node tells its peers the leaps that they have not seen, and a peer that remembers a state inside
  * one of them knows that the node went on elsewhere after this copy of its directory was made.
  *
- * A node that starts has yet to make its leap, and any later version may be that of a start which a rollback has erased. But no such start
- * happened while its last process was still running, so it saves that time too, or since this process has begun.
+ * A node that starts has yet to make its leap, and any later version may be that of a start which a rollback has erased. But such a start
+ * must lie in its downtime, so it also saves until when its last process was running.
  */
 #include "cluster/identity/version_leaps.h"
 
