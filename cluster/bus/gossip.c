@@ -23,7 +23,7 @@
 #include "cluster/region/removal.h"
 
 enum { GOSSIP_FUTURE_MS = 500 }; /* a pong time from gossip may be this far ahead of our clock */
-enum { MISSED_MS = 300 };
+enum { MISSED_MS = 300 };        /* a node that starts expects an answer within this time */
 enum { GOSSIP_MIN = 3, GOSSIP_PART = 10, DRAWS_PER_ENTRY = 3, GOSSIP_MAX = 0xFFFF, NEWS_MS = 2000, NEWS_MAX = 32 };
 
 static void write_entry(struct cluster *c, struct buf *b, struct node *n)
@@ -188,7 +188,7 @@ static void learn_node(struct cluster *c, struct node *sender, const struct code
     node_set_address(c, n, g->ip, g->port, g->second_port, g->bus_port);
     n->joined = c->bus->last_joined = c->now;
     n->was_met = !node_has(sender, CODEC_FEATURE_IDENTITY);
-    n->identity.is_newcomer = true;
+    n->identity.was_introduced = true;
     action_log(c, LOG_VERBOSE, "Node %.40s (%s:%u) learnt from gossip of %.40s", n->id, n->ip, n->port, sender->id);
 }
 

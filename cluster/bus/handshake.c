@@ -108,7 +108,7 @@ bool handshake_on_reply(struct cluster *c, struct link *l, const struct codec_he
         node_rename(c, n, h->sender);
         node_set_flags(c, n, h->master[0] == '\0' ? NODE_MASTER : NODE_REPLICA, NODE_HANDSHAKE | NODE_MEET);
         n->joined = c->bus->last_joined = c->now;
-        n->was_met = n->identity.is_newcomer = true;
+        n->was_met = n->identity.was_introduced = true;
         n->was_banned = handshake_forgotten(c, n->id);
         cluster_tell_all(c, 1); /* the others hear of it by gossip */
         action_log(c, LOG_NOTICE, "Handshake with node %.40s (%s:%u) completed", n->id, n->ip, n->port);

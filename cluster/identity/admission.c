@@ -121,7 +121,7 @@ static bool may_be_of_cloned_cluster(const struct cluster *c, const struct node 
     if (cluster_is_group(c) || has_same_address(c, n, l, h) || (l->identity.run != 0 && l->identity.run == n->identity.note.run))
         return false;
     if (note->run == 0)
-        return l->identity.is_capable && (n->identity.highest.version != 0 || n->identity.is_newcomer);
+        return l->identity.is_capable && (n->identity.highest.version != 0 || n->identity.was_introduced);
     return clone_signs_in_cluster(c, n, h, note);
 }
 

@@ -67,7 +67,7 @@ static bool is_unverifiable(const struct cluster *c, const struct node *n, const
     if (h->generation < c->generation || identity_has_bug(c, IDENTITY_BUG_UNVERIFIED_TRUSTED))
         return false;
     if (n->identity.highest.version == 0)
-        return n->identity.is_newcomer && note->leaps.size > 0 && expects_gossip(c, n);
+        return n->identity.was_introduced && note->leaps.size > 0 && expects_gossip(c, n);
     return h->generation == c->generation && version_leaps_begin_after(c, note->leaps, &n->identity.highest) && expects_gossip(c, n);
 }
 

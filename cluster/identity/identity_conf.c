@@ -2,7 +2,7 @@
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
  *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [unseenAddress 1] [gapHistory N gapStart N] [foundEnd N]
- *     [leap-VERSION-GENERATION-POSITION TO]... [ranUntil MS] [newcomer-ID 1]... [seen-ID-GENERATION-POSITION VERSION]...
+ *     [leap-VERSION-GENERATION-POSITION TO]... [ranUntil MS] [introduced-ID 1]... [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 
@@ -11,7 +11,7 @@
 #include "cluster/model/variables.h"
 
 #define SEEN "seen-"
-#define NEWCOMER "newcomer-"
+#define INTRODUCED "introduced-"
 
 /* Without printf, because every vote prints the whole file. */
 static void print_number(char separator, uint64_t number, struct buf *out)
@@ -41,8 +41,8 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
         buf_append_format(out, " foundEnd %llu", (unsigned long long)c->identity->found.log_position);
     version_leaps_print(c, out);
     for (size_t i = 1; i < c->node_count; i++)
-        if (c->nodes[i]->identity.is_newcomer && c->nodes[i]->identity.highest.version == 0)
-            buf_append_format(out, " " NEWCOMER "%s 1", c->nodes[i]->id);
+        if (c->nodes[i]->identity.was_introduced && c->nodes[i]->identity.highest.version == 0)
+            buf_append_format(out, " " INTRODUCED "%s 1", c->nodes[i]->id);
     identity_print_watermarks(c, out);
 }
 
@@ -85,12 +85,12 @@ void identity_merge_watermarks(struct cluster *c, struct slice text)
             (void)(version_leaps_load_time(c, name, version) || load_watermark(c, name, version));
 }
 
-static bool load_newcomer(struct cluster *c, struct slice name)
+static bool load_introduced(struct cluster *c, struct slice name)
 {
-    struct node *n = slice_skip(&name, NEWCOMER) ? node_find_slice(c, name) : NULL;
+    struct node *n = slice_skip(&name, INTRODUCED) ? node_find_slice(c, name) : NULL;
 
     if (n != NULL)
-        n->identity.is_newcomer = true;
+        n->identity.was_introduced = true;
     return n != NULL;
 }
 
@@ -121,6 +121,6 @@ bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
     else if (slice_equal(name, SLICE_LITERAL("foundEnd")))
         load_found_end(c->identity, value);
     else
-        return version_leaps_load(c, name, value) || load_watermark(c, name, value) || load_newcomer(c, name);
+        return version_leaps_load(c, name, value) || load_watermark(c, name, value) || load_introduced(c, name);
     return true;
 }
