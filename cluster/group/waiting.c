@@ -293,9 +293,9 @@ static void explain_group(const struct cluster *c, struct buf *out)
         return;
     }
     if (membership_has_ended(c, c->myself)) {
-        buf_append_str(
-            out,
-            "This node is not in group-nodes. If it has been removed from the group, it can be stopped. To add it, name it in cairn-cluster add.");
+        buf_append_str(out,
+                       "This node is not in group-nodes. If it has been removed from the group, it can be stopped. "
+                       "To add it, name it in cairn-cluster add.");
         return;
     }
     group_report(c, &r);
