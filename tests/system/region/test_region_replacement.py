@@ -102,7 +102,7 @@ def replaced_before_switch_back() -> None:
                 replace(r, node, "east")
             r.switchover()
             r.start(old)
-            wait_until(lambda: "does not list this node" in old[0].state()["group_waiting_for"], 60, "the node names the cause")
+            wait_until(lambda: "does not list this node" in old[0].state().get("group_waiting_for", ""), 60, "it names the cause")
             true("has been removed" in (text := ask(old[0], "SYNCSET", "RESET", "FORCE")), text)
             true("has been removed" in (text := tool("promote", old[0].address, "--yes", status=1)), text)
         finally:

@@ -67,7 +67,7 @@ def emptied_group() -> None:
         wait_until(lambda: field(other, "sync_term") not in (None, "0"), 60, "the empty node joins")
         keeper.start()
         for node in master, other:
-            wait_until(lambda: node.state()["group_nodes_reachable"] == "3", 60, "it reaches the node with the data")
+            wait_until(lambda: node.state().get("group_nodes_reachable") == "3", 60, "it reaches the node with the data")
             expect_refusal(node, keeper.address, "has more data")
         wait_until(lambda: ask(keeper, "SYNCSET", "RESET") == "OK", 60, "the node with the data is reset")
         equal(ask(serving_master([keeper]), "GET", "key"), "kept")
