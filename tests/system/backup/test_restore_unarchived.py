@@ -1,4 +1,5 @@
 """One master of a cluster stops archiving. The other masters know whether it serves or is lost, and tell the repository."""
+import contextlib
 import shutil
 from pathlib import Path
 
@@ -86,10 +87,12 @@ def _() -> None:
     with (Cluster(3, cluster_node_timeout=3000, cluster_require_full_coverage="no", **archiving(repositories[0])) as majority,
           Cluster(3, cluster_node_timeout=3000, **archiving(repositories[1])) as minority):
         for cluster, repository in zip((majority, minority), repositories):
+            if cluster is majority:  # the tool does not log in at a replica
+                wait_caught_up(add_replica(cluster, cluster.nodes[1]), cluster.nodes[1])
             repository.backup(lost := cluster.nodes[0])
             must(lost, "SET", "{b}", 1)
-            archived(*cluster.nodes)
-            for node in cluster.nodes:
+            archived(*cluster.nodes[:3])
+            for node in cluster.nodes[:3]:
                 wait_restorable(node, "1")
             cluster.nodes.pop(0).__exit__()
         minority.nodes.pop(0).__exit__()
@@ -97,7 +100,14 @@ def _() -> None:
         for repository in repositories:
             equal(keys(repository, "--until=all"), "{b}")
         port = majority.nodes[0].port
-        repositories[0].run("restore", "--rejoin", f"--port={port}", "--until=all", "latest", temporary_folder() + "/new")
+        with contextlib.ExitStack() as stack:
+            connections = [stack.enter_context(node.connect()) for node in majority.nodes]
+            for c in connections:
+                c.must("CONFIG", "SET", "requirepass", "secret")
+                stack.callback(c.must, "CONFIG", "SET", "requirepass", "")
+            text = repositories[0].run("restore", "--rejoin", f"--port={port}", "--until=all", "latest", temporary_folder() + "/new",
+                                       password="secret")
+        true("needs a password" not in text, text)
 
 
 def stall(loses_data: bool) -> None:

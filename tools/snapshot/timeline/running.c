@@ -35,6 +35,7 @@ struct search {
     struct silence *silences;
     size_t count;
     bool accepts_backups;
+    bool has_asked_cluster;    /* it has logged in at a node of the owner's cluster, which has named all masters */
     bool has_archiving_master; /* then archiving has not been turned off for the whole owner */
     msec_t deadline_ms;
     struct buf asked;                  /* the addresses, each between two line ends */
@@ -90,7 +91,7 @@ static bool lock_warn(const struct search *s, const struct silence *silence)
     const struct archive_run *run = &s->catalog->histories[silence->history].last_run->run;
     char time[TIMESTAMP_TEXT_MAX];
 
-    if (s->locked[0] == '\0' || silence->has_answered ||
+    if (s->locked[0] == '\0' || silence->has_answered || s->has_asked_cluster ||
         (s->accepts_backups && o->newest != NULL && o->newest->manifest.time_ms > run->reached_ms))
         return false;
     fprintf(stderr,
@@ -319,6 +320,7 @@ static void node_ask(struct search *s, const struct link_options *o, bool follow
     if (link_ask(l, &info, "INFO", "replication", "archive", "backup", "group", "region") == OK) {
         const bool is_own = node_judge(s, &info, link_address(l));
 
+        s->has_asked_cluster |= is_own && !o->no_login && s->catalog->owners[s->owner].cluster;
         if (follows && (is_own || !o->no_login))
             masters_ask(s, o, l, &info);
         answer_free(&info);
