@@ -123,15 +123,35 @@ static enum attempt_verdict nobody_objects(struct cluster *c, struct attempt *a)
     return verdict;
 }
 
+/* A running standby node of a group takes no part in the attempt of a node that it does not list. */
+static const struct contact *unaware_standby_node(const struct cluster *c)
+{
+    for (unsigned i = 0; cluster_is_group(c) && i < c->group->contact_count; i++) {
+        const struct contact *k = &c->group->contacts[i];
+
+        if (k->listed && k->state == CONTACT_ANSWERS && contact_is_standby(c, k) && group_includes(c, &k->hello) &&
+            k->hello.list != c->group->list && !contact_is_listed_by(&k->hello, c->myself))
+            return k;
+    }
+    return NULL;
+}
+
 static enum attempt_verdict standby_has_majority(struct cluster *c, struct attempt *a)
 {
     const struct attendance at = attendance_of(a, true);
     const char *remedy = !a->is_switchover     ? USE_FORCE " if you are sure that they are down"
                          : cluster_is_group(c) ? "remove them from group-nodes"
                                                : "remove them from the cluster";
+    const struct contact *unaware = unaware_standby_node(c);
+    char text[GROUP_ADDRESS_TEXT_SIZE];
 
     if (a->force || attempt_has_majority(a, true))
         return ATTEMPT_GO;
+    if (unaware != NULL)
+        return object(a, ATTEMPT_REFUSE,
+                      "ERR No majority of region %s takes part. The node %s is running, but its group-nodes lacks this node. Give it this "
+                      "node's list with CONFIG SET group-nodes",
+                      a->region, group_address_text(&unaware->address, text));
     return object(a, ATTEMPT_REFUSE,
                   "ERR Only %llu of the %llu nodes of region %s answer, which is no majority. Bring the others back, or %s",
                   (unsigned long long)at.members, (unsigned long long)at.size, a->region, remedy);

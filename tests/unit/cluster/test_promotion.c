@@ -516,6 +516,17 @@ START_TEST(promotion__is_refused_even_by_force_beside_running_nodes_that_the_lis
 }
 END_TEST
 
+START_TEST(promotion__without_a_majority_names_a_running_node_whose_list_is_outdated)
+{
+    let_d_miss_its_peers();
+    net_kill(net, "f");
+    net_run(net, LONG_MS);
+    assert_contains(run(E, PROMOTION_PROMOTE, false), "d:1 is running, but its group-nodes lacks this node");
+    set_list("d", EAST WEST);
+    ck_assert_str_eq(run(E, PROMOTION_PROMOTE, false), "OK");
+}
+END_TEST
+
 START_TEST(promotion__of_a_node_with_an_outdated_list_works_once_the_others_are_gone)
 {
     let_d_miss_its_peers();
@@ -642,6 +653,7 @@ int main(void)
     tcase_add_loop_test(tests, promotion__gives_each_slot_to_its_newest_copy, 0, COUNT(choices));
     tcase_add_test(tests, plan__shows_the_time_of_the_oldest_slot_of_each_shard);
     tcase_add_loop_test(tests, promotion__is_refused_even_by_force_beside_running_nodes_that_the_list_lacks, 0, 2);
+    tcase_add_test(tests, promotion__without_a_majority_names_a_running_node_whose_list_is_outdated);
     tcase_add_loop_test(tests, promotion__of_a_node_with_an_outdated_list_works_once_the_others_are_gone, 0, 2);
     tcase_add_test(tests, promotion__is_refused_beside_active_nodes_that_the_list_lacks);
     tcase_add_test(tests, promotion__of_a_replaced_node_is_refused_beside_the_present_standby);
