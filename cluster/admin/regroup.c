@@ -447,12 +447,18 @@ static bool has_joined(const struct census *now, const struct census_node *n, st
     return info_text_lists(voters, n->row.id) && (n->row.is_witness || info_text_is(census_info(n), "sync_is_member", "1"));
 }
 
+/* Each node saves the removal for itself. One that has not done so would doubt it after the loss of the master. */
+static bool has_yet_to_save_removal(const struct change *c, struct slice info)
+{
+    return c->wanted->removes_standby && !lists_standby(c) && info_text_field(info, "region_expected_standby").data != NULL;
+}
+
 /* Whether the master's record has the new nodes, and none that are unlisted. */
 static bool is_applied(const struct change *c, const struct census *now, struct slice info)
 {
     const struct slice voters = info_text_field(info, "sync_witness_ids");
 
-    if (c->wanted->removes_standby && !lists_standby(c) && info_text_field(info, "region_expected_standby").data != NULL)
+    if (has_yet_to_save_removal(c, info))
         return false;
     for (const struct entry *e = c->entries; e < c->entries + c->count; e++) {
         const struct census_node *n = NULL;
@@ -463,6 +469,9 @@ static bool is_applied(const struct change *c, const struct census *now, struct 
         if (!e->is_listed && (n != NULL || (info_text_lists(voters, e->node->row.id) && !has_moved(c, e->node))))
             return false;
         if (e->joins && (n == NULL || !has_joined(now, n, voters)))
+            return false;
+        if (e->node->answered && n != NULL && info_text_is(census_info(n), "group_state", "ok") &&
+            has_yet_to_save_removal(c, census_info(n)))
             return false;
     }
     return true;

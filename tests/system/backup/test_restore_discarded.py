@@ -238,6 +238,7 @@ def _() -> None:
         absent, other = r.followers(master, r.east)
         r.kill([absent])
         tool("remove", master.address, "--region", "west")
+        equal([node.state().get("region_expected_standby") for node in (master, other)], [None, None], "both have saved the removal")
         r.kill([master, other])
         for node in master, other:
             node.options["group_nodes"] = [member.listed_address for member in r.east]
