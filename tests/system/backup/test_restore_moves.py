@@ -18,6 +18,15 @@ def move_slots(cluster: Cluster, source: Server, target: Server, first: int, las
     equal(finished(source)["state"], "success")
 
 
+def keys_of_each_node(repository: Repository, until: str) -> list[list[bytes]]:
+    parts = []
+    for number in (1, 2, 3):
+        with Server() as node:
+            repository.run("restore", "--keys=*", until, f"--node={number}", f"--port={node.port}", "latest")
+            parts.append(sorted(must(node, "KEYS", "*")))
+    return sorted(parts)
+
+
 @test("a restore takes the keys of a slot from both masters to which it was half moved")
 def _() -> None:
     repository = Repository()
@@ -31,6 +40,7 @@ def _() -> None:
         archived(*cluster.nodes)
     for until in ("latest", "all"):
         equal(sorted(restored_content(repository, f"--until={until}")), [b"{b}0", b"{b}1", b"{b}2"], until)
+        equal(keys_of_each_node(repository, f"--until={until}"), [[], [], [b"{b}0", b"{b}1", b"{b}2"]], until)
 
 
 @test("a key-by-key move whose target is replaced by a replica that knows nothing of it is a gap, not the end of the archive")
@@ -97,18 +107,13 @@ def _() -> None:
         open_slot(cluster, source, target)
         archived(*cluster.nodes)
         set_interval(target, 3600)
-        must(target, "CONFIG", "SET", "archive-repository", "")
+        must(target, "CONFIG", "SET", "archive-repository", temporary_folder() + "/missing/backups")
         archived(source)
         must(source, "MIGRATE", "127.0.0.1", target.port, "{b}", 0, 30000)
         must(source, "SET", "f", "a later write to another slot")
         archived(source)
     equal(sorted(restored_content(repository, "--until=all")), [b"f", b"{b}"])
-    parts = []
-    for number in (1, 2, 3):
-        with Server() as node:
-            repository.run("restore", "--keys=*", "--until=all", f"--node={number}", f"--port={node.port}", "latest")
-            parts.append(sorted(must(node, "KEYS", "*")))
-    equal(sorted(parts), [[], [], [b"f", b"{b}"]], "each node by itself")
+    equal(keys_of_each_node(repository, "--until=all"), [[], [], [b"f", b"{b}"]])
 
 
 @test("--until all takes the slots of a lost master from the node that has got them by ADDSLOTS")

@@ -184,6 +184,30 @@ enum err keys_copy(struct keys_copy *c)
     return databases(c->from, copy_one, c);
 }
 
+/* The source of the chosen master, or the part of it that has its open slots. */
+static bool is_chosen(const struct keys_from *from, const struct source *s)
+{
+    return from->only == NULL || s == from->only || (s->ends_early && s->history == from->only->history);
+}
+
+/* A slot that was being moved belongs to its old owner, even with the keys that an importer had already. False: no slot is wanted. */
+static bool slots_choose(const struct keys_from *from, const struct source *s, bool slots[SLOTS])
+{
+    bool any = false;
+
+    memcpy(slots, s->slots, sizeof s->slots);
+    if (is_chosen(from, s))
+        return true;
+    if (!s->importing)
+        return false;
+    memset(slots, 0, sizeof s->slots);
+    for (const struct source *owner = from->sources.all; owner != from->sources.all + from->sources.count; owner++)
+        for (unsigned slot = 0; slot < SLOTS && !owner->importing && is_chosen(from, owner); slot++)
+            if (owner->slots[slot] && s->slots[slot])
+                any = slots[slot] = true;
+    return any;
+}
+
 static enum err source_copy(const struct keys_copy *c, const struct keys_from *from, const struct source *s)
 {
     bool slots[SLOTS];
@@ -193,11 +217,10 @@ static enum err source_copy(const struct keys_copy *c, const struct keys_from *f
     struct helper *h;
     enum err e;
 
-    if (from->only != NULL && s != from->only && !(s->ends_early && s->history == from->only->history))
+    if (!slots_choose(from, s, slots))
         return OK;
-    if (s->ends_early)
+    if (s->ends_early || !is_chosen(from, s))
         copy.functions = NULL;
-    memcpy(slots, s->slots, sizeof slots);
     copy.slots = s->cluster ? slots : NULL;
     TRY(helper_open_node(&data, dir, &h));
     copy.from = helper_link(h);
