@@ -1,5 +1,5 @@
 /*
- * unarchived.c - see unarchived.h. server/snapshot/overdue.c writes the records.
+ * unarchived.c - see unarchived.h. server/snapshot/overdue.c and archiver.c write the records.
  */
 #include "persistence/timeline/unarchived.h"
 
@@ -32,7 +32,7 @@ static bool is_turned_off(const struct catalog *c, size_t owner)
 enum err unarchived_read(struct catalog *c)
 {
     for (struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++) {
-        if (r->notes.node[0] == '\0' || !unarchived_is_open_end(c, r))
+        if (!unarchived_is_open_end(c, r))
             continue;
         TRY(archive_is_unarchived(c->vfs, c->log_dir, &r->run, &r->unarchived));
         r->unarchived = r->unarchived && !is_turned_off(c, c->histories[r->history].owner);

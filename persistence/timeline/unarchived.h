@@ -1,5 +1,5 @@
 /*
- * unarchived.h - finds the runs of which another master has recorded that their master serves on without archiving.
+ * unarchived.h - finds the runs whose master serves on without archiving, as it or another master has recorded.
  *
  * Such a record no longer counts once all masters have stopped archiving and a backup has followed. That is how an operator turns
  * archiving off, which may take longer on one master than on another.

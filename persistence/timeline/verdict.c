@@ -340,6 +340,10 @@ static void handover_add(struct judge *j, unsigned slot, const struct catalog_hi
                  "the master at %s is running and has not archived here, so its later writes are not restored. Unless it uses the "
                  "repository of another region, give it a working archive-repository (see INFO archive there), and take a backup",
                  h->running_at);
+    else if (is_unarchived(h) && h->last_run->notes.node[0] == '\0')
+        lack_add(j->lacks, slot, LACK_HANDOVER,
+                 "archiving was turned off on the running master, and no backup has followed, so its later writes are not restored. "
+                 "If it is still running, take a backup");
     else if (is_unarchived(h))
         lack_add(j->lacks, slot, LACK_HANDOVER,
                  "node %s has gone on serving its slots and has not archived here, so its later writes are not restored. Give it a "

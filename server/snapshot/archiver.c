@@ -351,6 +351,15 @@ static void record_stop(struct archiver *a)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
+/* This master goes on taking writes. Without that record, a restore after its loss would take the archive's end for the latest state. */
+static void record_turned_off(struct archiver *a)
+{
+    if (a->run.replid[0] != '\0' && archive_save_unarchived(a->place.vfs, a->place.dir, &a->run) != OK)
+        log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
+    else
+        record_stop(a);
+}
+
 static void look(struct archiver *a, bool at_once)
 {
     const unsigned settings = atomic_load(&a->settings_changed);
@@ -361,8 +370,8 @@ static void look(struct archiver *a, bool at_once)
     if (repository[0] == '\0' || !is_master(a) || node_loading(a->node, NULL)) {
         if (repository[0] != '\0' && a->run.replid[0] != '\0')
             step_down(a, repository);
-        if (repository[0] == '\0') /* the operator has turned archiving off */
-            record_stop(a);
+        if (repository[0] == '\0')
+            record_turned_off(a);
         rest(a);
         slot_record_forget(record_of(a));
         if (settings != atomic_load(&a->settings_tried))

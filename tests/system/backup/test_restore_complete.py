@@ -21,7 +21,7 @@ from harness.restoring import now
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
 from harness.server import Server, must, temporary_folder, wait_until
-from harness.snapshots import Encrypted, Repository, archived, archiving
+from harness.snapshots import Encrypted, Repository, archived, archiving, set_interval
 
 
 @test("a moment between the end of a lost region's archive and the promotion is restored only with --allow-incomplete", seconds=240)
@@ -220,8 +220,7 @@ def _() -> None:
         idle, busy = cluster.owner_of("b"), cluster.owner_of("c")
         repository.backup(idle)
         archived(*cluster.nodes)
-        must(idle, "CONFIG", "SET", "archive-repository", "")
-        wait_restorable(idle, "-1")
+        set_interval(idle, 3600)
         must(idle, "SET", "b", 1)
         repository.backup(idle)
         must(busy, "SET", "c", 1)

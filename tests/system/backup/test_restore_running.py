@@ -1,5 +1,6 @@
 """An archive has stopped, and no node can tell the repository. The tool asks the running nodes, and a master reports it itself."""
 import shutil
+from pathlib import Path
 
 from harness.clones import serving_master
 from harness.cluster import Cluster
@@ -22,8 +23,9 @@ def verify(repository: Repository, *options: str, password: str | None = None) -
 
 
 def wait_gap(repository: Repository, master: Server, *options: str, password: str | None = None) -> None:
-    wait_until(lambda: "status:gap" in verify(repository, *options, password=password), 60, "verify finds the running master", 1)
-    true(f":{master.port} {RUNNING}" in (text := repository.run("verify", *options, password=password, status=1)), text)
+    found = f":{master.port} {RUNNING}"
+    wait_until(lambda: found in verify(repository, *options, password=password), 60, "verify finds the running master", 1)
+    true(found in (text := repository.run("verify", *options, password=password, status=1)) and "status:gap" in text, text)
 
 
 def archive_findings(node: Server) -> list[str]:
@@ -81,6 +83,36 @@ def _() -> None:
         true("after the backup of" in text and "warning" not in text, text)
 
 
+def turn_off_and_write(repository: Repository, master: Server) -> None:
+    repository.backup(master)
+    must(master, "SET", "a", 1)
+    archived(master)
+    must(master, "CONFIG", "SET", "archive-repository", "")
+    must(master, "SET", "{a}2", 1)
+    wait_until(lambda: list(Path(repository.path).glob("log/*/stopped")), 30, "the master has stopped archiving")
+
+
+@test("servers that are lost after archiving was turned off, and before a backup, have no latest state", seconds=240)
+def _() -> None:
+    of_server, of_group, of_cluster = Repository(), Repository(), Repository()
+    with Server(**archiving(of_server)) as server:
+        turn_off_and_write(of_server, server)
+    with Group(**archiving(of_group)) as group:
+        turn_off_and_write(of_group, group.master())
+        for node in group.nodes:  # otherwise a successor would archive the write
+            node.pause()
+        for node in group.nodes:
+            node.kill()
+    with Cluster(3, **archiving(of_cluster)) as cluster:
+        turn_off_and_write(of_cluster, cluster.owner_of("a"))
+    for repository in of_server, of_group, of_cluster:
+        true("status:gap" in (text := verify(repository)), text)
+        for until in "--until=latest", "--until=all":
+            refused(repository, "its later writes are not restored", until)
+        equal(keys(repository, "--until=latest", "--allow-incomplete"), "a")
+        equal(keys(repository), "")
+
+
 @test("a cluster's successor that cannot archive is found through another shard, also right after a backup", seconds=240)
 def _() -> None:
     repository = Repository()
@@ -98,7 +130,7 @@ def _() -> None:
         wait_until(lambda: ask(new, "SET", "{b}2", 1) == "OK", 60, "the replica takes writes")
         wait_gap(repository, new)
         refused(repository, RUNNING, "--until=latest")
-    true(OVERDUE in (text := repository.run("verify")), text)
+    true(OVERDUE in (text := repository.run("verify", status=1)) and "has gone on serving its slots" in text, text)
 
 
 @test("only a named master with a password is logged in to, and it remembers its archive after a restart", seconds=240)
