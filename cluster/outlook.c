@@ -9,7 +9,7 @@
 #include "cluster/outlook.h"
 
 #include "base/alloc.h"
-#include "cluster/bus/bus_state.h"
+#include "cluster/bus/link.h"
 #include "cluster/failover/standing.h"
 #include "cluster/placement/repair_pause.h"
 #include "cluster/placement/risk.h"
@@ -17,7 +17,7 @@
 
 static bool answers(const struct cluster *c, const struct node *n)
 {
-    return n == c->myself || (!node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE) && n->out != NULL && n->out->pongs > 0);
+    return n == c->myself || (!node_is(n, NODE_HANDSHAKE) && link_peer_answers(n));
 }
 
 static bool is_neighbour(const struct cluster *c, const struct node *n)

@@ -202,8 +202,7 @@ bool gossip_names_twin(const struct cluster *c, const struct codec_header *h, st
             (g.flags & (NODE_NOADDR | NODE_FAIL | NODE_PFAIL)) != 0)
             continue;
         n = node_find(c, g.id);
-        if (n != NULL && n->out != NULL && n->out->pongs > 0 && !node_is(n, NODE_FAIL | NODE_PFAIL) &&
-            !node_address_is(c, n, g.ip, g.port, g.bus_port))
+        if (n != NULL && link_peer_answers(n) && !node_address_is(c, n, g.ip, g.port, g.bus_port))
             return true;
     }
     return false;

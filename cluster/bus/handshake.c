@@ -249,7 +249,7 @@ void handshake_load_meet(struct cluster *c, struct slice name)
 
 static bool answers(const struct node *n)
 {
-    return n != NULL && n->out != NULL && n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
+    return n != NULL && link_peer_answers(n);
 }
 
 /* A node answers the PINGs of a stranger too, but connects only to nodes that it knows. */

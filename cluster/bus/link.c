@@ -31,6 +31,11 @@ struct link *link_find(const struct cluster *c, link_t id)
     return l;
 }
 
+bool link_peer_answers(const struct node *n)
+{
+    return n->out != NULL && n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
+}
+
 static struct link *link_add(struct cluster *c, link_t id)
 {
     struct link *l = xcalloc(1, sizeof *l);

@@ -8,6 +8,9 @@
 
 struct link *link_find(const struct cluster *c, link_t id); /* NULL: unknown */
 
+/* Whether n has answered on its present outbound link, and is not suspected. This node has no link to itself. */
+bool link_peer_answers(const struct node *n);
+
 /* Starts n's outbound link (n has none) to an address or a host name. */
 void link_connect(struct cluster *c, struct node *n, const char *host);
 

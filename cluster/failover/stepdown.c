@@ -10,6 +10,7 @@
  */
 #include "cluster/failover/stepdown.h"
 
+#include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
 #include "cluster/failover/diagnosis.h"
 #include "cluster/failover/election.h"
@@ -37,17 +38,12 @@ static bool is_my_replica(const struct cluster *c, const struct node *n)
     return node_is_active_replica(n, c->myself);
 }
 
-static bool is_up(const struct node *n)
-{
-    return n->out != NULL && n->out->connected && n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
-}
-
 /* A replica that is incomplete or damaged reports offset 0. So does a member of a new group until its next PING. */
 static bool has_copy(const struct cluster *c, const struct node *n)
 {
     bool is_complete = n->repl_offset > 0 || c->group != NULL || (sync_is_active(c) && c->repl_offset == 0);
 
-    return is_my_replica(c, n) && is_up(n) && !node_is(n, NODE_NOFAILOVER) && is_complete && sync_is_electable(c, n);
+    return is_my_replica(c, n) && link_peer_answers(n) && !node_is(n, NODE_NOFAILOVER) && is_complete && sync_is_electable(c, n);
 }
 
 bool stepdown_is_successor(const struct cluster *c, const struct node *n)
@@ -98,7 +94,7 @@ static bool reaches_quorum(const struct cluster *c)
     unsigned voters = quorum_counts(c, c->myself);
 
     for (size_t i = 1; i < c->node_count; i++)
-        voters += quorum_counts(c, c->nodes[i]) && is_up(c->nodes[i]);
+        voters += quorum_counts(c, c->nodes[i]) && link_peer_answers(c->nodes[i]);
     return voters >= quorum_size(c);
 }
 
@@ -232,7 +228,7 @@ static uint64_t offset_of(const struct node *n)
 /* The nodes.conf of a master that was rolled back may be older than a replica's attachment, and gossip does not name a replica's master. */
 static bool may_be_forgotten_replica(const struct cluster *c, const struct node *n)
 {
-    return c->identity->is_rolled_back && !is_up(n) && n->master == NULL && n->slot_count == 0 &&
+    return c->identity->is_rolled_back && !link_peer_answers(n) && n->master == NULL && n->slot_count == 0 &&
            !node_is(n, NODE_HANDSHAKE | NODE_NOADDR | NODE_STANDBY);
 }
 
@@ -245,9 +241,9 @@ static struct survey survey_replicas(const struct cluster *c, bool of_standby, u
 
         if (of_standby ? !standby_is_copy(c, n) : !is_my_replica(c, n) && !may_be_forgotten_replica(c, n))
             continue;
-        all.down += !is_up(n);
-        all.unreported += is_up(n) && offset_of(n) == 0;
-        all.ahead += is_up(n) && offset_of(n) > offset;
+        all.down += !link_peer_answers(n);
+        all.unreported += link_peer_answers(n) && offset_of(n) == 0;
+        all.ahead += link_peer_answers(n) && offset_of(n) > offset;
     }
     return all;
 }
@@ -265,7 +261,7 @@ static bool has_kept_data(const struct cluster *c, const struct node *n)
 {
     const struct identity_note *note = &n->identity.note;
 
-    return is_my_replica(c, n) && is_up(n) && n->repl_offset > 0 && (note->run == 0 || (note->flags & IDENTITY_CONFIRMED) != 0);
+    return is_my_replica(c, n) && link_peer_answers(n) && n->repl_offset > 0 && (note->run == 0 || (note->flags & IDENTITY_CONFIRMED) != 0);
 }
 
 /* Rule 4. */

@@ -13,6 +13,7 @@
 #include <inttypes.h>
 
 #include "base/num.h"
+#include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/manual.h"
@@ -358,8 +359,7 @@ static bool masters_deny(const struct cluster *c, const struct activation *a)
     for (size_t i = 0; i < a->shard_count; i++) {
         const struct node *n = node_find(c, a->shards[i].master);
 
-        denials += n != NULL && n != c->myself && n->generation != 0 && n->generation < a->generation && n->out != NULL &&
-                   n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
+        denials += n != NULL && n->generation != 0 && n->generation < a->generation && link_peer_answers(n);
     }
     return 2 * denials > a->shard_count;
 }

@@ -8,6 +8,7 @@
  */
 #include "cluster/sync/reset_check.h"
 
+#include "cluster/bus/link.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/group/contact.h"
 #include "cluster/identity/identity_state.h"
@@ -54,17 +55,12 @@ static bool is_silent(const struct node *n)
     return n->identity.answered_at == 0 && n->identity.note.run == 0;
 }
 
-static bool is_running(const struct node *n)
-{
-    return n->out != NULL && n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
-}
-
 /* A nodes.conf that was rolled back may be older than a replica's attachment. */
 static bool may_have_data(const struct cluster *c, const struct node *n)
 {
     if (node_is(n, NODE_HANDSHAKE | NODE_NOADDR) || is_group_witness(c, n))
         return false;
-    if (!identity_is_behind(c) && (node_is_standby(n) || !is_running(n)))
+    if (!identity_is_behind(c) && (node_is_standby(n) || !link_peer_answers(n)))
         return false;
     return sync_in_shard(c, n) || (c->identity->is_rolled_back && is_silent(n) && n->master == NULL && n->slot_count == 0);
 }
