@@ -59,8 +59,9 @@ static bool expects_gossip(const struct cluster *c, const struct node *n)
 }
 
 /*
- * Every clone has made a leap. Gossip does not cross generations, so a node of an earlier one must be heard, and so must a promoted one
- * that the whole region has missed for long. Otherwise both regions could stay active.
+ * The process has made a leap, as every clone does, and this node knows too little of n to check it. So it waits for the gossip of peers
+ * that can. Gossip does not cross generations, so there are two exceptions, without which both regions could stay active: a node of an
+ * earlier generation, and a node of a later one that this node has heard before.
  */
 static bool is_unverifiable(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
 {

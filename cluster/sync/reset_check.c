@@ -4,7 +4,8 @@
  * (1) Only a node that knows that it has lost data refuses. Any other survivor, also a dropped replica, takes the operator's word.
  * (2) A node that was rolled back looks complete to the operator, so it waits for all nodes that may have data. An answer counts until
  *     this node restarts, because the operator stops the other nodes before a reset.
- * (3) Any other loss is visible, and the reset is how an operator accepts it. Only an active node that is running and has more objects.
+ * (3) Any other loss is visible, and the reset is how an operator accepts it. It is refused only while a node of the active region is
+ *     running and has more data.
  */
 #include "cluster/sync/reset_check.h"
 
