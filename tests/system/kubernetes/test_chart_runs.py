@@ -138,10 +138,12 @@ def _() -> None:
             r.issue_certificate()
             if r.master() is not r.pod("4"):
                 r.ask(r.master(), "FAILOVER", "TO", f"db-4.db-nodes.{DOMAIN}", 6379)
-            k.down = {r.pod("0").spec["nodeName"]}
+            kubectl(k, "cordon", lost := r.pod("0").spec["nodeName"])  # a Job that is scheduled there would never start
+            k.down = {lost}
             refused(r, "no progress", group={"nodes": 3}, jobs={"timeoutSeconds": 5})
             equal(len(r.pods()), 5, "no pod is deleted while one that should stay is down")
             k.down = set()
+            kubectl(k, "uncordon", lost)
             r.upgrade(group={"nodes": 3})
             r.wait_ready(3)
             equal(r.info(r.master(), "group")["group_nodes"], "3")
