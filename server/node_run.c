@@ -192,6 +192,17 @@ static void loop_init(struct main_loop *m, struct node *n)
     uv_timer_start(&m->timer, on_tick, TICK_MS, TICK_MS);
 }
 
+/*
+ * A replica may still win an election that its master has asked for, as when all nodes stop together. It must do so before the last round,
+ * or the repository would show a master without a successor. A master keeps its bus, by which it knows until when it may vouch for its log.
+ */
+static void finish_archive(struct node *n)
+{
+    if (n->cluster_service != NULL && node_is_replica(n))
+        cluster_service_stop_bus(n->cluster_service);
+    archiver_finish(n->archiver, config_int(n->config, "shutdown-timeout") * 1000);
+}
+
 enum err node_run(struct node *n, const struct options *o, node_ready *listening, node_ready *ready, void *context)
 {
     struct main_loop m = {0};
@@ -258,7 +269,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         workers_stop(workers);
     workers_free(workers);
     if (n->archiver != NULL && e == OK && (atomic_load(&n->shutdown) & SHUTDOWN_NOW) == 0)
-        archiver_finish(n->archiver, config_int(n->config, "shutdown-timeout") * 1000);
+        finish_archive(n);
     repair_free(repair);
     proxy_free(proxy);
     ports_free(m.ports);

@@ -178,6 +178,38 @@ static enum err run_read(struct catalog *c, struct catalog_run *r)
     return OK;
 }
 
+/* Whether this run has the ancestor's log up to its end, and its master has then become a replica. */
+static bool has_handed_over(const struct catalog *c, const struct archive_run *run, const struct history_ancestor *ancestor)
+{
+    struct archive_notes notes = {0};
+    const bool has = strcmp(run->replid, ancestor->replid) == 0 && run->reached >= ancestor->end &&
+                     archive_notes_load(c->vfs, c->log_dir, run, &notes) == OK && notes.stepped_down;
+
+    archive_notes_free(&notes);
+    return has;
+}
+
+/*
+ * A run that has not advanced is still in its first round. It counts only if its master has stopped cleanly before it committed anything,
+ * and its predecessor has archived all the rest. That happens when the nodes of a synchronous shard stop together.
+ */
+static bool run_counts(const struct catalog *c, const struct archive_run *runs, size_t count, const struct archive_run *run)
+{
+    char path[VFS_PATH_MAX];
+    struct history h;
+    bool has_stopped;
+
+    if (run->reached != run->begun || run->reached_ms != run->begun_ms)
+        return true;
+    archive_path(run, c->log_dir, path);
+    if (archive_has_stopped(c->vfs, c->log_dir, run, &has_stopped) != OK || !has_stopped || history_load(c->vfs, path, &h) != OK)
+        return false;
+    for (size_t i = 0; i < count && h.ancestors_count > 0; i++)
+        if (has_handed_over(c, &runs[i], &h.ancestors[0]))
+            return true;
+    return false;
+}
+
 static void runs_read(struct catalog *c)
 {
     struct archive_run *runs;
@@ -189,7 +221,7 @@ static void runs_read(struct catalog *c)
     }
     c->runs = xcalloc(count + 1, sizeof *c->runs);
     for (size_t i = 0; i < count; i++) {
-        if (runs[i].reached == runs[i].begun && runs[i].reached_ms == runs[i].begun_ms) /* its first round has not ended */
+        if (!run_counts(c, runs, count, &runs[i]))
             continue;
         c->runs[c->run_count].run = runs[i];
         if (run_read(c, &c->runs[c->run_count]) == OK)

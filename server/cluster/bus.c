@@ -351,15 +351,21 @@ static void close_handle(uv_handle_t *handle, void *context)
         uv_close(handle, NULL);
 }
 
-void bus_close(struct bus *b)
+void bus_stop(struct bus *b)
 {
-    if (b == NULL)
-        return;
     atomic_store(&b->stopping, true);
     if (b->started) {
         uv_async_send(&b->wake);
         pthread_join(b->thread, NULL);
     }
+    b->started = false;
+}
+
+void bus_close(struct bus *b)
+{
+    if (b == NULL)
+        return;
+    bus_stop(b);
     uv_walk(&b->loop, close_handle, b);
     uv_run(&b->loop, UV_RUN_DEFAULT);
     check(uv_loop_close(&b->loop) == 0);

@@ -51,7 +51,10 @@ enum err bus_open(const struct bus_options *options, struct bus **out) WARN_UNUS
 /* Starts the thread: accepts, and a TICK event every CLUSTER_TICK_MS. */
 void bus_start(struct bus *b);
 
-/* Stops the thread and closes every link; no event comes after it. NULL is fine. */
+/* Stops the thread, so no event comes after it. What is asked of the bus from then on is not carried out. */
+void bus_stop(struct bus *b);
+
+/* Stops the thread if it runs, and closes every link. NULL is fine. */
 void bus_close(struct bus *b);
 
 /* CLUSTER_CONNECT, CLUSTER_CLOSE or CLUSTER_SEND; bytes are copied. Order is kept. tls_first: the message names TLS ports first. */

@@ -66,6 +66,9 @@ void cluster_service_set_migration(struct cluster_service *s, const struct clust
 const struct cluster_migration *cluster_service_migration(const struct cluster_service *s);
 struct slot_drop *cluster_service_drop(struct cluster_service *s);
 
+/* For a node that is stopping, and takes no commands any more. It hears no other node from now on, so its role stays as it is. */
+void cluster_service_stop_bus(struct cluster_service *s);
+
 /* Stops the bus and the background work, saves nothing more. NULL is fine. */
 void cluster_service_close(struct cluster_service *s);
 

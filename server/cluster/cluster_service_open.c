@@ -277,6 +277,11 @@ void cluster_service_start(struct cluster_service *s)
     atomic_store(&s->started, true);
 }
 
+void cluster_service_stop_bus(struct cluster_service *s)
+{
+    bus_stop(s->bus);
+}
+
 /* The core's changes since the last tick are newer than what has been noted. */
 static void save_last_changes(struct cluster_service *s)
 {

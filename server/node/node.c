@@ -218,8 +218,14 @@ bool node_is_replica(const struct node *n)
 
 void node_set_replica(struct node *n, bool replica)
 {
-    atomic_store(&n->replica, replica);
+    if (atomic_exchange(&n->replica, replica) != replica)
+        atomic_store(&n->promoted, !replica);
     log_role_set(replica);
+}
+
+bool node_is_promoted(const struct node *n)
+{
+    return atomic_load(&n->promoted);
 }
 
 /* ---- Hooks ---- */

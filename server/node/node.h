@@ -185,6 +185,9 @@ struct hot_keys *node_hot_keys(const struct node *n);
 bool node_is_replica(const struct node *n);
 void node_set_replica(struct node *n, bool replica);
 
+/* Whether this node is a master that has been a replica since its start. Any thread. */
+bool node_is_promoted(const struct node *n);
+
 /* About ten times a second on the main thread, without locks: sampling, background decisions. */
 typedef void node_tick(void *context, msec_t now_ms); /* clock_steady_ms() */
 void node_add_tick(struct node *n, node_tick *tick, void *context);

@@ -108,7 +108,7 @@ struct node {
     /* Any thread */
     struct health_state health;
     atomic_int_fast64_t observe_from_us, observe_from_bytes; /* negative: never */
-    atomic_bool replica, witness;
+    atomic_bool replica, witness, promoted;
     atomic_bool loading;                 /* recovery runs; what it makes (cluster_service, route) may not be looked at */
     _Atomic lsn_t loading_from, loading_at, loading_end;
     atomic_int_fast64_t loading_since_ms;

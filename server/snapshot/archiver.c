@@ -199,13 +199,19 @@ static lsn_t last_committed(const struct archiver *a)
     return committed == 0 && (node_is_replica(a->node) || atomic_load(&a->finishing)) ? commit_gate_position_as_master(gate) : committed;
 }
 
-/* For the last round of a master that has no lease any more. Committed frames of its own history show that it had one. */
-static bool has_led_group(const struct archiver *a)
+/* Committed frames of its own history show that a master has had a lease. */
+static bool has_had_lease(const struct archiver *a)
 {
     struct history h;
 
     wal_history(node_wal(a->node), &h);
-    return atomic_load(&a->finishing) && last_committed(a) > (h.ancestors_count > 0 ? h.ancestors[0].end : 0);
+    return last_committed(a) > (h.ancestors_count > 0 ? h.ancestors[0].end : 0);
+}
+
+/* The last round needs no lease. A replica that has just been elected may never get one, but the repository expects its run. */
+static bool has_led_group(const struct archiver *a)
+{
+    return atomic_load(&a->finishing) && (has_had_lease(a) || node_is_promoted(a->node));
 }
 
 /* The time until which the run is complete. A master must not vouch for a time in which its replica may have taken writes. */
@@ -310,6 +316,18 @@ static void step_down(struct archiver *a, const char *path)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
+/* A group's master had no lease at the last look, but has got one, taken writes and handed over since. Its log is still its own. */
+static void take_run_late(struct archiver *a, const char *path)
+{
+    struct history h;
+
+    wal_history(node_wal(a->node), &h);
+    if (!node_is_group(a->node) || a->began_ms == 0 || strcmp(h.replid, a->began_replid) != 0 || !has_had_lease(a))
+        return;
+    if (archiver_find_repository(a, path) != OK || archiver_take_run(a, &h) != OK)
+        log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
+}
+
 static uint64_t group_members(const struct archiver *a)
 {
     struct group_view view;
@@ -368,6 +386,8 @@ static void look(struct archiver *a, bool at_once)
     enum err e = OK;
 
     if (repository[0] == '\0' || !is_master(a) || node_loading(a->node, NULL)) {
+        if (repository[0] != '\0' && a->run.replid[0] == '\0')
+            take_run_late(a, repository);
         if (repository[0] != '\0' && a->run.replid[0] != '\0')
             step_down(a, repository);
         if (repository[0] == '\0')
