@@ -25,6 +25,7 @@
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/inherit.h"
+#include "cluster/region/removal.h"
 #include "cluster/sync/sync_state.h"
 
 #include <stdlib.h>
@@ -79,7 +80,7 @@ void handshake_on_ping(struct cluster *c, const struct link *l, const struct cod
     if (learns_own_address(c) && l->local_ip[0] != '\0' && (h->type == CODEC_MEET || me->ip[0] == '\0') &&
         strcmp(me->ip, l->local_ip) != 0)
         take_own_address(c, l->local_ip);
-    if (!known && h->type == CODEC_MEET)
+    if (!known && h->type == CODEC_MEET && removal_admits_meet(c, h))
         handshake_with_sender(c, l, h);
 }
 
@@ -222,7 +223,7 @@ void handshake_repeat_meet(struct cluster *c, struct node *n)
     action_log(c, LOG_NOTICE, "Node %.40s (%s:%u) has not completed its handshake with this node. Sending MEET again", n->id, n->ip,
                n->port);
     n->meet_sent = c->now;
-    message_send_ping(c, n->out, CODEC_MEET);
+    message_repeat_meet(c, n->out);
 }
 
 void handshake_print_meets(const struct cluster *c, struct buf *out)

@@ -181,6 +181,11 @@ void message_send_ping(struct cluster *c, struct link *l, enum codec_type type)
     send_ping(c, l, type, 0);
 }
 
+void message_repeat_meet(struct cluster *c, struct link *l)
+{
+    send_ping(c, l, CODEC_MEET, CODEC_MFLAG_REPEAT);
+}
+
 void message_answer_claim(struct cluster *c, struct link *l, bool agreed)
 {
     send_ping(c, l, CODEC_PONG, agreed ? 0 : CODEC_MFLAG_REFUSED);

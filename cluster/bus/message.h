@@ -11,6 +11,9 @@
 /* PING, PONG or MEET with gossip and, for peers that understand them, extensions. A PING starts the ping clock. */
 void message_send_ping(struct cluster *c, struct link *l, enum codec_type type);
 
+/* A MEET that no command has asked for just now. */
+void message_repeat_meet(struct cluster *c, struct link *l);
+
 /* The PONG to a PING with an open claim (claim.h). */
 void message_answer_claim(struct cluster *c, struct link *l, bool agreed);
 

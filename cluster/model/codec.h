@@ -51,6 +51,7 @@ enum {
     CODEC_MFLAG_FORCE_ACK = 2,
     CODEC_MFLAG_EXTENSIONS = 4,
     CODEC_MFLAG_REFUSED = 0x20, /* Cairn's own, PONG: the slots that were claimed are another's here (claim.h) */
+    CODEC_MFLAG_REPEAT = 0x20,  /* Cairn's own, MEET: the sender repeats an unfinished one by itself (handshake.c) */
     CODEC_MFLAG_WITNESS = 0x40, /* Cairn's own, PING, PONG and MEET: the sender can be a witness, and asks if the receiver can */
     CODEC_MFLAG_BALLOTS = 0x80, /* Cairn's own, AUTH_ACK: `slots` is a list of ballots (ballot.h). Redis looks at neither */
     CODEC_FLAG_MASTER_FAILED = 0x2000, /* header flags of a replica: it holds its master as FAIL (newer Valkey) */

@@ -22,6 +22,7 @@ struct removal {
     char id[CLUSTER_ID_SIZE + 1];
     uint64_t version;
     msec_t learned_at; /* 0: before the start */
+    bool has_met;      /* since then, the node has been told to MEET this one */
 };
 
 struct removals {

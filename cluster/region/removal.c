@@ -77,6 +77,7 @@ static void merge(struct cluster *c, const char *id, uint64_t version)
     }
     entry->version = version;
     entry->learned_at = c->now;
+    entry->has_met = false;
     list->changes++;
     cluster_changed_heard(c);
 }
@@ -145,6 +146,16 @@ bool removal_is_confirmed(const struct cluster *c)
 bool removal_is_member(const struct cluster *c, const char *id)
 {
     return node_find(c, id) != NULL && !removal_has(c, id);
+}
+
+bool removal_admits_meet(struct cluster *c, const struct codec_header *h)
+{
+    struct removal *entry = find(c, h->sender);
+
+    if (!removal_has(c, h->sender))
+        return true;
+    entry->has_met |= (h->mflags & CODEC_MFLAG_REPEAT) == 0;
+    return entry->has_met;
 }
 
 /* The table of a group follows the list and the record. In a cluster, only a MEET brings a removed node back into it. */

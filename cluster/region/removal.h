@@ -36,6 +36,9 @@ bool removal_has(const struct cluster *c, const char *id);
 /* Whether the node is in the table and has not been removed. */
 bool removal_is_member(const struct cluster *c, const char *id);
 
+/* Whether a stranger's MEET may begin a handshake. That of a removed node does not if it only repeats one from before the removal. */
+bool removal_admits_meet(struct cluster *c, const struct codec_header *h);
+
 /* A known node has been heard in this node's generation. If it was added again after its removal, it is a member again. */
 void removal_on_heard(struct cluster *c, const struct node *n);
 

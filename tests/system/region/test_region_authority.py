@@ -14,7 +14,7 @@ from harness.in_sync import PATIENT_MS, ask, field, wait_field
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions, start_with_files_from_before_standby
 from harness.restore_verdicts import write
 from harness.runner import equal, test, true
-from harness.server import must, wait_until
+from harness.server import free_port, must, wait_until
 from harness.wide_link import WideLink
 
 
@@ -58,6 +58,30 @@ def removed_from_cluster() -> None:
         must(master, "CLUSTER", "FORGET", removed)
         master.restart(kill=True)
         expect_west_ignored(r)
+
+
+@test("a removed node does not return by a MEET that it had not finished, but a new MEET is repeated until it works", seconds=240)
+def unfinished_meet() -> None:
+    def wait_for_repetitions(count: int) -> None:
+        wait_until(lambda: west.log_tail(1000).count("Sending MEET again") >= count, 60, "it repeats its MEET")
+
+    with RegionCluster(shards=1) as r:
+        east, west = r.nodes
+        removed = west.id
+        equal(west.stop(), 0)
+        tool("remove", east.address, "--region", "west")
+        saved = Path(west.folder, "nodes.conf")  # as if it had stopped just after it joined
+        saved.write_text(saved.read_text().replace(" activation ", f" meet-{east.id} 1 activation "))
+        west.start()
+        wait_for_repetitions(2)
+        true(removed not in ask(east, "INFO", "standby"), east.log_tail(10))
+
+        must(west, "CLUSTER", "RESET", "SOFT")
+        must(west, "CONFIG", "SET", "cluster-announce-bus-port", free_port())  # so the other side's handshake expires
+        must(west, "CLUSTER", "MEET", east.host, east.port)
+        wait_for_repetitions(west.log_tail(1000).count("Sending MEET again") + 2)
+        must(west, "CONFIG", "SET", "cluster-announce-bus-port", 0)
+        wait_until(lambda: removed in ask(east, "INFO", "standby"), 60, "it is a member again")
 
 
 @test("a promoted standby that was removed does not demote a group")
