@@ -77,6 +77,36 @@ def _() -> None:
             staging.__exit__()
 
 
+@test("a new node of clones that have become active does not demote a cluster while the real standby answers", seconds=300)
+def _() -> None:
+    with RegionCluster(shards=1, cluster_secret=PRODUCTION) as r:
+        staging = RegionCluster(shards=1, cluster_secret=STAGING)
+        try:
+            copy_disks(r, staging)
+            for clone in staging.nodes:
+                readdress(clone, r.nodes, staging.nodes)
+            staging.start(staging.nodes)
+            staging.settle()
+            staging.switchover()
+            staging.settle()
+            clones, (clone,) = list(staging.nodes), staging.masters()
+            staging.kill(staging.east)  # a node that had heard this clone would take its original for an old copy
+            stranger = staging.new_node("west").start()
+            must(stranger, "CLUSTER", "MEET", clone.host, clone.port)
+            wait_until(lambda: stranger.state().get("region_generation") == "2" and r.east[0].id in str(stranger.info("standby")), 60,
+                       "the new node joins the clones")
+            staging.kill(clones)
+            equal(stranger.stop(), 0)
+            readdress(stranger, clones, r.nodes)
+            must(stranger.start(), "CONFIG", "SET", "cluster-secret", PRODUCTION)
+            wait_until(lambda: "state=reachable" in str(stranger.info("standby")) or "Ignoring" in stranger.log_tail(100), 60,
+                       "it reaches production")
+            time.sleep(2)  # the refusal of its activation leaves no trace
+            expect_no_promotion(r)
+        finally:
+            staging.__exit__()
+
+
 @test("removing the standby from clones of the active region leaves the real standby alone", seconds=300)
 def _() -> None:
     with RegionCluster(shards=1, replicas=1, cluster_secret=PRODUCTION) as r:
