@@ -187,7 +187,25 @@ static enum err watch(const struct admin *a, const struct census *c, struct net_
     return OK;
 }
 
-/* The standby nodes have the active region's list of removed nodes too, and outlast that region. */
+static struct slice removals_of(const struct net_call *call)
+{
+    return info_text_field(text_of(call, ASK_STATUS), "removed_nodes");
+}
+
+/* Whether any answer says that the node at this address has been removed. */
+static bool is_reported_removed(const struct census *c, const struct net_endpoint *at, const struct net_call *calls, size_t count)
+{
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)
+        for (size_t i = 0; i < count && census_node_is_at(n, at); i++)
+            if (info_text_lists(removals_of(&calls[i]), n->row.id))
+                return true;
+    return false;
+}
+
+/*
+ * The standby nodes have the active region's list of removed nodes too, and outlast that region. A removed node may know of another one's
+ * removal. It comes last, because the operator is told to turn to the first node that knows.
+ */
 static enum err ask_standby(const struct admin *a, const struct census *c, struct net_call *calls, struct activity *out)
 {
     const uint64_t generation = info_text_number(census_info(&c->nodes[c->seed]), "region_generation");
@@ -197,12 +215,14 @@ static enum err ask_standby(const struct admin *a, const struct census *c, struc
         if (n->row.is_standby && n->answered && info_text_number(census_info(n), "region_generation") >= generation)
             calls[count++].to = n->endpoint;
     TRY(ask(a, calls, count));
-    for (size_t i = 0; i < count; i++) {
-        const struct slice removed = info_text_field(text_of(&calls[i], ASK_STATUS), "removed_nodes");
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t i = 0; i < count; i++) {
+            const struct slice removed = removals_of(&calls[i]);
 
-        buf_append_format(&out->standby_removals, "%s %.*s\n", NET_ENDPOINT_TEXT(&calls[i].to), (int)removed.size,
-                          removed.size > 0 ? (const char *)removed.data : "");
-    }
+            if (removed.size > 0 && is_reported_removed(c, &calls[i].to, calls, count) == (pass == 1))
+                buf_append_format(&out->standby_removals, "%s %.*s\n", NET_ENDPOINT_TEXT(&calls[i].to), (int)removed.size,
+                                  (const char *)removed.data);
+        }
     return OK;
 }
 

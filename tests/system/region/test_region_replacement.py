@@ -156,6 +156,7 @@ def replaced_before_disaster() -> None:
         r.wait_caught_up()
         r.kill([master])
         r.start(replaced)
+        ask(replaced[1], "CLUSTER", "FORGET", ids[0])  # as when it has heard of that removal, but not of its own
         text = tool("promote", replaced[0].address, "--yes", status=1)
         true(f"as the standby node {kept.address} reports" in text, text)
         wait_until(lambda: run("promote", kept.address, "--yes").returncode == 0, 60, "the present standby is promoted", 1)
