@@ -55,6 +55,7 @@ def info_fields(*servers):
     found = {}
     for server in servers:
         with server.connect() as c:
+            c.command("NO SUCH COMMAND")  # errorstats lists only errors that have occurred
             lines = c.must("INFO", "everything").decode().splitlines()
         section = None
         for line in lines:
@@ -98,7 +99,6 @@ def servers_of_each_role():
                 wait_in_sync(master, replica)
             with master.connect() as c:
                 c.must("SET", "k", "v")
-                c.command("NO SUCH COMMAND")
                 c.command("INCR", "k")
             servers += [master, replica]
         yield servers
