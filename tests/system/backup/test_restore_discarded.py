@@ -13,7 +13,7 @@ from harness.restore_verdicts import keys, lose_active_region, refused, stop_sta
 from harness.restoring import now
 from harness.runner import equal, test, true
 from harness.server import must, temporary_folder, wait_until
-from harness.snapshots import Repository, archiving
+from harness.snapshots import Repository, archiving, set_interval
 
 
 def discard_promotion(r: Regions, repository: Repository) -> None:
@@ -79,6 +79,7 @@ def promote_and_stop_west(r: Regions, repository: Repository) -> None:
     lose_active_region(r)
     write(r, "west")
     wait_archived(r)
+    set_interval(r.masters()[0], 600)  # otherwise a slow test would make the west overdue, and restores would doubt its promotion
     r.kill(r.west)
     r.exchange_roles()
 
