@@ -29,11 +29,17 @@ enum {
     SHOWN_BYTES_MAX = 1024, /* of each of them */
 };
 
-/* The thread sanitizer delays most signals until the thread reaches instrumented code, which a loop in the system's Lua never does. */
-#ifdef __SANITIZE_THREAD__
-enum { LOOK_SIGNAL = SIGSYS }; /* one of those that it delivers at once */
-#else
 enum { LOOK_SIGNAL = SIGURG }; /* ignored by default */
+
+/*
+ * The thread sanitizer must not see this handler. It delays most signals until the thread reaches instrumented code, which a loop in the
+ * system's Lua never does. It delivers the others at once, and deadlocks if they have interrupted its own code.
+ */
+#ifdef __SANITIZE_THREAD__
+int plain_sigaction(int number, const struct sigaction *action, struct sigaction *old) __asm__("__sigaction"); /* not intercepted */
+#define SIGACTION plain_sigaction
+#else
+#define SIGACTION sigaction
 #endif
 
 static thread_local volatile sig_atomic_t hooking; /* the hook is being changed: the next tick comes soon */
@@ -42,13 +48,13 @@ static thread_local volatile sig_atomic_t hooking; /* the hook is being changed:
 
 static void look(lua_State *lua, lua_Debug *where);
 
-void watch_interrupt(void)
+__attribute__((no_sanitize("thread"))) void watch_interrupt(void)
 {
     if (vm_running != NULL && !hooking)
         lua_sethook(vm_running, look, LUA_MASKCOUNT, 1);
 }
 
-static void on_signal(int number)
+__attribute__((no_sanitize("thread"))) static void on_signal(int number)
 {
     (void)number;
     watch_interrupt();
@@ -205,7 +211,7 @@ void watch_open(void)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
 
-    check(sigaction(LOOK_SIGNAL, &action, NULL) == 0);
+    check(SIGACTION(LOOK_SIGNAL, &action, NULL) == 0);
 }
 
 /* Whether it has run for so long that clients are told. */
