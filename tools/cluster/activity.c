@@ -102,13 +102,16 @@ static void name_nodes(const struct census *c, const struct net_call *calls, siz
     buf_free(&text);
 }
 
+static struct slice removals_of(const struct net_call *call)
+{
+    return info_text_field(text_of(call, ASK_STATUS), "removed_nodes");
+}
+
 /* One node that knows of a removal is enough, because it passes that on. */
 static void note_removals(const struct net_call *call, struct activity *out)
 {
-    const struct slice status = text_of(call, ASK_STATUS);
-
-    out->has_removed_standby |= info_text_is(status, "removed_standby", "1");
-    buf_append_slice(&out->removed, info_text_field(status, "removed_nodes"));
+    out->has_removed_standby |= info_text_is(text_of(call, ASK_STATUS), "removed_standby", "1");
+    buf_append_slice(&out->removed, removals_of(call));
     buf_append_byte(&out->removed, ',');
     for (struct slice rest = text_of(call, ASK_INFO); rest.size > 0;) {
         struct slice line = slice_take(&rest, '\n');
@@ -187,11 +190,6 @@ static enum err watch(const struct admin *a, const struct census *c, struct net_
     return OK;
 }
 
-static struct slice removals_of(const struct net_call *call)
-{
-    return info_text_field(text_of(call, ASK_STATUS), "removed_nodes");
-}
-
 /* Whether any answer says that the node at this address has been removed. */
 static bool is_reported_removed(const struct census *c, const struct net_endpoint *at, const struct net_call *calls, size_t count)
 {
@@ -209,20 +207,22 @@ static bool is_reported_removed(const struct census *c, const struct net_endpoin
 static enum err ask_standby(const struct admin *a, const struct census *c, struct net_call *calls, struct activity *out)
 {
     const uint64_t generation = info_text_number(census_info(&c->nodes[c->seed]), "region_generation");
+    struct buf from_removed = {0};
     size_t count = 0;
 
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count && c->kind == CENSUS_CLUSTER; n++)
         if (n->row.is_standby && n->answered && info_text_number(census_info(n), "region_generation") >= generation)
             calls[count++].to = n->endpoint;
     TRY(ask(a, calls, count));
-    for (int pass = 0; pass < 2; pass++)
-        for (size_t i = 0; i < count; i++) {
-            const struct slice removed = removals_of(&calls[i]);
+    for (size_t i = 0; i < count; i++) {
+        const struct slice removed = removals_of(&calls[i]);
 
-            if (removed.size > 0 && is_reported_removed(c, &calls[i].to, calls, count) == (pass == 1))
-                buf_append_format(&out->standby_removals, "%s %.*s\n", NET_ENDPOINT_TEXT(&calls[i].to), (int)removed.size,
-                                  (const char *)removed.data);
-        }
+        if (removed.size > 0)
+            buf_append_format(is_reported_removed(c, &calls[i].to, calls, count) ? &from_removed : &out->standby_removals, "%s %.*s\n",
+                              NET_ENDPOINT_TEXT(&calls[i].to), (int)removed.size, (const char *)removed.data);
+    }
+    buf_append_slice(&out->standby_removals, buf_slice(&from_removed));
+    buf_free(&from_removed);
     return OK;
 }
 
