@@ -31,7 +31,8 @@ struct commit_gate {
     /* Under lock; the atomic ones are read without it */
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    _Atomic lsn_t committed, committed_as_master;
+    _Atomic lsn_t committed;
+    lsn_t committed_as_master; /* before the last change of the state */
     _Atomic int64_t lease_until_us;
     lsn_t others; /* what all other members have synced */
     bool stopping;
@@ -131,10 +132,17 @@ static era_t next_era(era_t era)
 }
 
 /* Under lock. */
+static lsn_t committed_as_master(const struct commit_gate *g)
+{
+    const lsn_t committed = atomic_load(&g->committed);
+
+    return commit_gate_mode(g) == COMMIT_MASTER && committed != 0 ? committed : g->committed_as_master;
+}
+
+/* Under lock. */
 static void change_state(struct commit_gate *g, uint64_t state, bool forget_position)
 {
-    if (commit_gate_mode(g) == COMMIT_MASTER)
-        atomic_store(&g->committed_as_master, atomic_load(&g->committed));
+    g->committed_as_master = committed_as_master(g);
     g->others = 0;
     atomic_store(&g->lease_until_us, 0);
     if (forget_position)
@@ -159,9 +167,14 @@ enum commit_mode commit_gate_mode(const struct commit_gate *g)
     return mode_of(atomic_load(&g->state));
 }
 
-lsn_t commit_gate_position_as_master(const struct commit_gate *g)
+lsn_t commit_gate_position_as_master(struct commit_gate *g)
 {
-    return atomic_load(&g->committed_as_master);
+    lsn_t position;
+
+    pthread_mutex_lock(&g->lock);
+    position = committed_as_master(g);
+    pthread_mutex_unlock(&g->lock);
+    return position;
 }
 
 void commit_gate_end_term(struct commit_gate *g)

@@ -68,8 +68,8 @@ int64_t commit_gate_now_us(void); /* CLOCK_BOOTTIME */
 /* The commit position; 0 if none is known. */
 lsn_t commit_gate_position(const struct commit_gate *g);
 
-/* The commit position at the end of this node's last term as a master; 0 if it has had none. */
-lsn_t commit_gate_position_as_master(const struct commit_gate *g);
+/* The last position that this process has committed as a master, in its present term or an earlier one; 0 if there is none. */
+lsn_t commit_gate_position_as_master(struct commit_gate *g);
 
 /* While a master is stalled, new data commands are refused with NOREPLICAS. Held output goes on waiting. */
 void commit_gate_set_stalled(struct commit_gate *g, bool stalled);

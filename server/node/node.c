@@ -218,6 +218,8 @@ bool node_is_replica(const struct node *n)
 
 void node_set_replica(struct node *n, bool replica)
 {
+    if (n->role_hook != NULL && node_is_replica(n) != replica)
+        n->role_hook(n->role_hook_context, replica);
     if (atomic_exchange(&n->replica, replica) != replica)
         atomic_store(&n->promoted, !replica);
     log_role_set(replica);
@@ -229,6 +231,12 @@ bool node_is_promoted(const struct node *n)
 }
 
 /* ---- Hooks ---- */
+
+void node_set_role_hook(struct node *n, node_role_hook *hook, void *context)
+{
+    n->role_hook = hook;
+    n->role_hook_context = context;
+}
 
 void node_set_route(struct node *n, node_gate *route, void *context)
 {

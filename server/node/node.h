@@ -185,6 +185,10 @@ struct hot_keys *node_hot_keys(const struct node *n);
 bool node_is_replica(const struct node *n);
 void node_set_replica(struct node *n, bool replica);
 
+/* Called on the thread that changes the role, just before the change. The log's history is the node's own then. */
+typedef void node_role_hook(void *context, bool replica);
+void node_set_role_hook(struct node *n, node_role_hook *hook, void *context);
+
 /* Whether this node is a master that has been a replica since its start. Any thread. */
 bool node_is_promoted(const struct node *n);
 

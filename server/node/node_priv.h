@@ -89,6 +89,8 @@ struct node {
     enum err (*replay_mark)(struct node *n, lsn_t position, struct slice mark); /* sees each mark during recovery; may be NULL */
     node_exec_guard *exec_guard;
     void *exec_guard_context;
+    node_role_hook *role_hook;
+    void *role_hook_context;
     struct node_admit_hook admit[NODE_HOOKS_MAX];
     struct node_end_hook session_end[NODE_HOOKS_MAX];
     struct node_tick_hook tick[NODE_HOOKS_MAX];

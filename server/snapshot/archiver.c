@@ -30,6 +30,7 @@
 enum { PART_BYTES = 16 << 20, LOOK_MS = 1000, COMMIT_WAIT_MS = 1000 };
 /* A failed round is repeated soon, because a restore takes an overdue master for a stopped one (tools/snapshot/timeline/originals.h). */
 enum { RETRY_MS = 5000 };
+enum { TURNED_OFF_RETRY_MS_MAX = 15 * 60 * 1000 };
 
 /* What a round archives. */
 struct round {
@@ -92,19 +93,24 @@ static void limit_hold(struct archiver *a)
 
 /* ---- A part ---- */
 
-/* Whether the log still has the run's frames. If it has gone on with a successor's, *end is lowered to where these begin. */
-static bool log_has_run(const struct archiver *a, lsn_t *end)
+/* Whether the log still has that history's frames. If it has gone on with a successor's, *end is lowered to where these begin. */
+static bool log_has_history(const struct archiver *a, const char *replid, uint32_t generation, lsn_t *end)
 {
     struct history h;
 
     wal_history(node_wal(a->node), &h);
-    if (h.generation != a->generation)
+    if (h.generation != generation)
         return false;
-    if (h.ancestors_count == 0 || strcmp(h.ancestors[0].replid, a->run.replid) != 0 || !node_is_replica(a->node))
-        return strcmp(h.replid, a->run.replid) == 0;
+    if (h.ancestors_count == 0 || strcmp(h.ancestors[0].replid, replid) != 0 || !node_is_replica(a->node))
+        return strcmp(h.replid, replid) == 0;
     if (h.ancestors[0].end < *end)
         *end = h.ancestors[0].end;
     return true;
+}
+
+static bool log_has_run(const struct archiver *a, lsn_t *end)
+{
+    return log_has_history(a, a->run.replid, a->generation, end);
 }
 
 /* Frames from the run's end on: up to the round's end, or about PART_BYTES. The first uncommitted frame ends the round. */
@@ -193,25 +199,19 @@ static bool leads_group(const struct archiver *a)
 /* A master that is stopping may have ended its term for a successor that then stopped too. */
 static lsn_t last_committed(const struct archiver *a)
 {
-    const struct commit_gate *gate = node_commit_gate(a->node);
+    struct commit_gate *gate = node_commit_gate(a->node);
     const lsn_t committed = commit_gate_position(gate);
 
     return committed == 0 && (node_is_replica(a->node) || atomic_load(&a->finishing)) ? commit_gate_position_as_master(gate) : committed;
 }
 
-/* Committed frames of its own history show that a master has had a lease. */
-static bool has_had_lease(const struct archiver *a)
+/* The last round needs no lease. A replica that has just been elected may never get one, but the repository expects its run. */
+static bool has_led_group(const struct archiver *a)
 {
     struct history h;
 
     wal_history(node_wal(a->node), &h);
-    return last_committed(a) > (h.ancestors_count > 0 ? h.ancestors[0].end : 0);
-}
-
-/* The last round needs no lease. A replica that has just been elected may never get one, but the repository expects its run. */
-static bool has_led_group(const struct archiver *a)
-{
-    return atomic_load(&a->finishing) && (has_had_lease(a) || node_is_promoted(a->node));
+    return atomic_load(&a->finishing) && (archiver_has_committed_in(a, &h) || node_is_promoted(a->node));
 }
 
 /* The time until which the run is complete. A master must not vouch for a time in which its replica may have taken writes. */
@@ -316,15 +316,19 @@ static void step_down(struct archiver *a, const char *path)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
-/* A group's master had no lease at the last look, but has got one, taken writes and handed over since. Its log is still its own. */
-static void take_run_late(struct archiver *a, const char *path)
+/* The node is no longer a master. Its last term has no run if it was very short, if it got its lease late, or if its last round failed. */
+static void end_terms(struct archiver *a, const char *path)
 {
-    struct history h;
+    struct archiver_term term;
+    const bool is_missing = archiver_take_ended_term(a, &term) && strcmp(term.history.replid, a->run.replid) != 0;
 
-    wal_history(node_wal(a->node), &h);
-    if (!node_is_group(a->node) || a->began_ms == 0 || strcmp(h.replid, a->began_replid) != 0 || !has_had_lease(a))
+    if (a->run.replid[0] != '\0')
+        step_down(a, path);
+    if (!is_missing || !log_has_history(a, term.history.replid, term.history.generation, &(lsn_t){0}))
         return;
-    if (archiver_find_repository(a, path) != OK || archiver_take_run(a, &h) != OK)
+    if (archiver_find_repository(a, path) == OK && archiver_take_run_of_term(a, &term) == OK)
+        step_down(a, path);
+    else
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
@@ -363,19 +367,32 @@ static bool is_due(const struct archiver *a)
 }
 
 /* Without the record, a restore after a reboot merely waits longer, and the tool warns that the archive is overdue. */
-static void record_stop(struct archiver *a)
+static void record_stop(struct archiver *a, const struct archive_run *run)
 {
-    if (a->run.replid[0] != '\0' && archive_save_stop(a->place.vfs, a->place.dir, &a->run) != OK)
+    if (run->replid[0] != '\0' && archive_save_stop(a->place.vfs, a->place.dir, run) != OK)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
-/* This master goes on taking writes. Without that record, a restore after its loss would take the archive's end for the latest state. */
+/*
+ * This master goes on taking writes. Without that record, a restore after its loss would take the archive's end for the latest state.
+ * Operators also turn archiving off because the repository is unreachable, so a failure is retried for a while.
+ */
 static void record_turned_off(struct archiver *a)
 {
-    if (a->run.replid[0] != '\0' && archive_save_unarchived(a->place.vfs, a->place.dir, &a->run) != OK)
-        log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
-    else
-        record_stop(a);
+    const bool is_first_try = a->saved_run.replid[0] != '\0';
+
+    if (is_first_try) {
+        a->left_run = a->saved_run;
+        a->left_ms = clock_steady_ms();
+    }
+    if (a->left_run.replid[0] == '\0' || clock_steady_ms() - a->left_ms > TURNED_OFF_RETRY_MS_MAX)
+        return;
+    if (archive_save_unarchived(a->place.vfs, a->place.dir, &a->left_run) == OK) {
+        record_stop(a, &a->left_run);
+        a->left_run.replid[0] = '\0';
+    } else if (is_first_try) {
+        log_event(LOG_WARNING, "archive_failed error=\"cannot record that archiving is turned off: %s\"", err_text());
+    }
 }
 
 static void look(struct archiver *a, bool at_once)
@@ -385,13 +402,15 @@ static void look(struct archiver *a, bool at_once)
     const char *repository = config_string(node_config(a->node), "archive-repository", &path);
     enum err e = OK;
 
+    if (repository[0] != '\0')
+        a->left_run.replid[0] = '\0';
     if (repository[0] == '\0' || !is_master(a) || node_loading(a->node, NULL)) {
-        if (repository[0] != '\0' && a->run.replid[0] == '\0')
-            take_run_late(a, repository);
-        if (repository[0] != '\0' && a->run.replid[0] != '\0')
-            step_down(a, repository);
-        if (repository[0] == '\0')
+        if (repository[0] != '\0') {
+            end_terms(a, repository);
+        } else {
+            (void)archiver_take_ended_term(a, &(struct archiver_term){0});
             record_turned_off(a);
+        }
         rest(a);
         slot_record_forget(record_of(a));
         if (settings != atomic_load(&a->settings_tried))
@@ -421,6 +440,7 @@ static void look(struct archiver *a, bool at_once)
 static void run(void *context)
 {
     struct archiver *a = context;
+    bool was_master;
 
     (void)background_lower_priority();
     while (!atomic_load(&a->finishing)) {
@@ -428,9 +448,12 @@ static void run(void *context)
         if (!background_wait(&a->thread, LOOK_MS))
             return;
     }
+    was_master = is_master(a);
     look(a, true);
+    if (was_master && !is_master(a)) /* the role may have changed too early for that round */
+        look(a, true);
     if (a->error[0] == '\0')
-        record_stop(a);
+        record_stop(a, &a->run);
     pthread_mutex_lock(&a->lock);
     a->finished = true;
     pthread_cond_signal(&a->on_finished);
@@ -516,6 +539,7 @@ struct archiver *archiver_new(struct node *n)
     config_on_change(node_config(n), "archive-key-file", CONFIG_APPLY, on_setting, a);
     config_on_change(node_config(n), "archive-interval", CONFIG_APPLY, on_setting, a); /* the notes say when the next round is due */
     slot_record_on_hurry(record_of(a), hurry, a);
+    archiver_watch_terms(a);
     return a;
 }
 

@@ -1,5 +1,5 @@
 /*
- * archiver_priv.h - the archiver's state, for archiver.c and archiver_run.c.
+ * archiver_priv.h - the archiver's state, which archiver.c shares with the files archiver_*.c.
  */
 #ifndef CAIRN_SERVER_SNAPSHOT_ARCHIVER_PRIV_H
 #define CAIRN_SERVER_SNAPSHOT_ARCHIVER_PRIV_H
@@ -19,6 +19,13 @@
 
 enum { ERROR_BYTES = 256 };
 
+/* A time in which this node was the master. */
+struct archiver_term {
+    msec_t began_ms;        /* unix time; 0: there is no such term */
+    struct history history; /* at its end */
+    struct archive_generation generation;
+};
+
 struct archiver {
     struct node *node;
     struct background thread;
@@ -32,6 +39,8 @@ struct archiver {
     bool is_in_gap;                          /* a gap has been reported, and no round has succeeded since */
     bool has_news;                           /* for the audit: the run or its notes have changed since the last complete round */
     struct archive_run saved_run;            /* the text that this repository had last; replid "": none */
+    struct archive_run left_run;             /* the same when archiving was turned off, until the repository knows that */
+    msec_t left_ms;                          /* when it was turned off, by the steady clock */
     char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */
     char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
     lsn_t start_tail;
@@ -55,6 +64,9 @@ struct archiver {
     msec_t began_ms;         /* unix time since which this master has had a repository; 0: it has nothing to archive */
     msec_t reached_ms;       /* unix time; 0: nothing archived yet */
     char error[ERROR_BYTES]; /* of the last try; "": it worked */
+
+    msec_t master_since_ms;          /* unix time of the last promotion, or of the start */
+    struct archiver_term ended_term; /* until the thread has taken it */
 };
 
 static inline struct slot_record *record_of(const struct archiver *a)
@@ -72,13 +84,27 @@ enum err archiver_find_repository(struct archiver *a, const char *path) WARN_UNU
 /* Call this at each look while the node has a repository and archives nothing. */
 void archiver_watch_master(struct archiver *a, const char *repository);
 
-/* ---- archiver_run.c; likewise ---- */
+/* ---- archiver_term.c ---- */
+
+/* Call this once, before the node runs. */
+void archiver_watch_terms(struct archiver *a);
+
+/* Whether this process has committed frames of that history as its master. In a group, that shows that it has had a lease. */
+bool archiver_has_committed_in(const struct archiver *a, const struct history *h);
+
+/* Returns each term once after it has ended. False: none has ended since the last call, or the node has committed nothing in it. */
+bool archiver_take_ended_term(struct archiver *a, struct archiver_term *out);
+
+/* ---- archiver_run.c; on the archiver's thread ---- */
 
 /* The run of a history that reaches furthest; false: there is none. */
 bool archiver_last_run(const struct archive_run *runs, size_t count, const char *replid, struct archive_run *out);
 
 /* Continues the repository's last run of this history, or begins one. After an error the archiver has no run. */
 enum err archiver_take_run(struct archiver *a, const struct history *h) WARN_UNUSED;
+
+/* The same for a term that has ended before it had a run. */
+enum err archiver_take_run_of_term(struct archiver *a, const struct archiver_term *term) WARN_UNUSED;
 
 /*
  * Gives up the run if it was removed from the repository, because its next text would name files that do not exist. If only its notes are

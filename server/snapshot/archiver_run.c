@@ -319,3 +319,16 @@ enum err archiver_take_run(struct archiver *a, const struct history *h)
     a->generation = h->generation;
     return OK;
 }
+
+/* A restore orders the masters by their start, so the notes get the time at which the term began. */
+enum err archiver_take_run_of_term(struct archiver *a, const struct archiver_term *term)
+{
+    memcpy(a->began_replid, term->history.replid, sizeof a->began_replid);
+    pthread_mutex_lock(&a->lock);
+    a->began_ms = term->began_ms;
+    pthread_mutex_unlock(&a->lock);
+    TRY(archiver_take_run(a, &term->history));
+    if (term->generation.number > a->notes.generation.number)
+        a->notes.generation = (struct archive_generation){.number = term->generation.number, .since_ms = term->generation.since_ms};
+    return OK;
+}

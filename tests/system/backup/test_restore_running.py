@@ -113,6 +113,22 @@ def _() -> None:
         equal(keys(repository), "")
 
 
+@test("a master records that archiving was turned off once its repository is back", seconds=120)
+def _() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as server:
+        repository.backup(server)
+        archived(server)
+        away = Path(repository.path).rename(repository.path + "-away")
+        wait_until(lambda: server.info("archive")["archive_last_error"] != "", 30, "a round has failed")
+        must(server, "CONFIG", "SET", "archive-repository", "")
+        must(server, "SET", "a", 1)
+        wait_until(lambda: "cannot record that archiving is turned off" in server.log_tail(), 30, "the first try has failed")
+        away.rename(repository.path)
+        wait_until(lambda: list(Path(repository.path).glob("log/*/stopped")), 30, "the master has stopped archiving")
+    refused(repository, "its later writes are not restored", "--until=latest")
+
+
 @test("a cluster's successor that cannot archive is found through another shard, also right after a backup", seconds=240)
 def _() -> None:
     repository = Repository()

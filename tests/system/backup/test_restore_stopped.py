@@ -1,17 +1,18 @@
-"""All nodes stop at once and hand over as they do, as when a Helm release is uninstalled. The archive then has every write."""
+"""The archive has every write after quick handovers, as when a Helm release is uninstalled and all nodes stop at once."""
 import signal
 import time
 from collections.abc import Callable, Sequence
-from typing import Any
+from pathlib import Path
+from typing import Any, cast
 
 from harness.cluster import Cluster
-from harness.group import Group
-from harness.in_sync import wait_in_sync
+from harness.group import Group, GroupNode
+from harness.in_sync import ask, wait_in_sync
 from harness.moving_replicas import add_replica
 from harness.restore_verdicts import keys
 from harness.runner import equal, test
 from harness.server import Server, must, wait_until
-from harness.snapshots import Repository, archived, archiving
+from harness.snapshots import Repository, archiving
 
 DELAYS_MS = (2, 3, 5, 8, 12, 18)  # a handover takes about that long, so some replicas win their election while they are stopping
 
@@ -24,8 +25,7 @@ def stop_together(repository: Repository, nodes: Sequence[Server], settle: Calla
     """`settle` returns the master once it can hand over."""
     repository.backup(settle())
     for count, delay_ms in enumerate(DELAYS_MS, 1):
-        archived(master := settle())
-        must(master, "SET", count, 1)
+        must(master := settle(), "SET", count, 1)
         master.process.send_signal(signal.SIGTERM)
         time.sleep(delay_ms / 1000)
         for node in nodes:
@@ -71,3 +71,44 @@ def _() -> None:
 def _() -> None:
     with Group(**options(repository := Repository())) as group:
         stop_together(repository, group.nodes, group.wait_healthy)
+
+
+def hand_over_at_once(plain: Server, brief: Server, promote: Callable[[Server, Server], object]) -> None:
+    """Only `brief` archives. Its terms are usually shorter than the second for which its archiver sleeps."""
+    repository = Repository()
+
+    def take_over(old: Server, new: Server, key: int) -> None:
+        promote(old, new)
+        wait_until(lambda: ask(new, "SET", key, 1) == "OK", 30, "the new master takes a write")
+
+    def ended_runs() -> int:
+        return sum("stepped-down yes" in notes.read_text() for notes in Path(repository.path).glob("log/*/notes"))
+
+    repository.backup(plain)
+    must(brief, "CONFIG", "SET", "archive-repository", repository.path)
+    for count in 1, 2, 3:
+        take_over(plain, brief, count)
+        take_over(brief, plain, count)
+        wait_until(lambda: ended_runs() == count, 30, "the former master has archived its term")
+    brief.stop()
+    equal(keys(repository, "--until=all", "--allow-incomplete"), "1 2 3")
+
+
+@test("a synchronous master archives its writes although it hands over right after its promotion", seconds=300)
+def _() -> None:
+    def promote(old: Server, new: Server) -> None:
+        wait_in_sync(old, new)
+        must(new, "CLUSTER", "FAILOVER")
+
+    settings = {"sync_replication": "yes", "cluster_node_timeout": 3000}
+    with Cluster(1, create=False, **settings) as cluster:
+        must(plain := cluster.nodes[0], "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        cluster.wait_ok()
+        hand_over_at_once(plain, add_replica(cluster, plain, **settings), promote)
+
+
+@test("a group's master archives its writes although it hands over right after its promotion", seconds=300)
+def _() -> None:
+    with Group() as group:
+        plain = group.wait_healthy()
+        hand_over_at_once(plain, group.others(plain)[0], lambda _, new: group.fail_over(cast(GroupNode, new)))
