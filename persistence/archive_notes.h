@@ -16,8 +16,9 @@
  *   sum <16 hex>                  XXH3 of all lines before
  *
  * A `slots` line puts a range of slots into a state at <time>. If the change was noticed late, as after a crash, it happened at an
- * unknown moment between <from> and <time>; otherwise the two are equal. Every slot begins in the state "none". Runs that older versions
- * wrote have no notes, and older versions ignore the file.
+ * unknown moment between <from> and <time>; otherwise the two are equal. Every slot begins in the state "none". A line that repeats "owned"
+ * with a higher epoch and two equal times only raises the epoch, for all slots. Runs that older versions wrote have no notes, and older
+ * versions ignore the file.
  */
 #ifndef CAIRN_PERSISTENCE_ARCHIVE_NOTES_H
 #define CAIRN_PERSISTENCE_ARCHIVE_NOTES_H

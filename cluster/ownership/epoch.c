@@ -40,6 +40,7 @@ static void take_new(struct cluster *c)
     c->current_epoch++;
     c->myself->config_epoch = c->current_epoch;
     c->tell_replicas = true;
+    cluster_map_changed(c); /* the archive notes the epoch */
     if (c->planted_bugs & CLUSTER_BUG_EPOCH_NOT_PERSISTED)
         c->persist_lazy = true;
     else

@@ -28,6 +28,7 @@
 struct cursor {
     size_t next;    /* changes before this one have been applied */
     uint32_t *last; /* by slot: 1 + the index of its last change; NULL: none was applied */
+    uint64_t epoch; /* the last one that the master has taken without a change of its slots */
 };
 
 struct claim {
@@ -81,14 +82,41 @@ void claims_free(struct claims *c)
     free(c);
 }
 
+/* Such a line does not show that anybody has given the slot to the master, which may have been replaced long ago. */
+static bool raises_only_epoch(const struct archive_change *before, const struct archive_change *change)
+{
+    return before != NULL && before->state == ARCHIVE_SLOT_OWNED && change->state == ARCHIVE_SLOT_OWNED && change->epoch > before->epoch &&
+           change->from_ms == change->time_ms;
+}
+
+/* The last change of a slot so far; NULL: there is none. */
+static const struct archive_change *cursor_last(const struct cursor *at, const struct archive_changes *changes, unsigned slot)
+{
+    return at->last != NULL && at->last[slot] > 0 ? &changes->all[at->last[slot] - 1] : NULL;
+}
+
+static uint64_t cursor_epoch(const struct cursor *at, const struct archive_change *last)
+{
+    return last->epoch > at->epoch ? last->epoch : at->epoch;
+}
+
+static void cursor_step(struct cursor *at, const struct archive_changes *changes)
+{
+    const struct archive_change *change = &changes->all[at->next++];
+
+    if (at->last == NULL)
+        at->last = xcalloc(SLOTS, sizeof *at->last);
+    for (unsigned slot = change->first; slot <= change->last; slot++)
+        if (raises_only_epoch(cursor_last(at, changes, slot), change))
+            at->epoch = change->epoch;
+        else
+            at->last[slot] = (uint32_t)at->next;
+}
+
 static void cursor_move(struct cursor *at, const struct archive_changes *changes, msec_t time_ms)
 {
-    for (; at->next < changes->count && changes->all[at->next].time_ms <= time_ms; at->next++) {
-        if (at->last == NULL)
-            at->last = xcalloc(SLOTS, sizeof *at->last);
-        for (unsigned slot = changes->all[at->next].first; slot <= changes->all[at->next].last; slot++)
-            at->last[slot] = (uint32_t)at->next + 1;
-    }
+    while (at->next < changes->count && changes->all[at->next].time_ms <= time_ms)
+        cursor_step(at, changes);
 }
 
 /* ---- Claims ---- */
@@ -201,7 +229,7 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
     }
     is_awaited = !alive && has_imported(r) && may_archive_more(c, r);
     for (unsigned slot = 0; slot < SLOTS; slot++) {
-        const struct archive_change *last = at->last[slot] > 0 ? &changes->all[at->last[slot] - 1] : NULL;
+        const struct archive_change *last = cursor_last(at, changes, slot);
         struct claim claim = {.run = r, .history = r->history, .until_ms = until_ms, .restored = restored};
 
         if (last == NULL || last->state == ARCHIVE_SLOT_NONE)
@@ -215,7 +243,7 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
         }
         claim.since_ms = last->time_ms;
         claim.inherited = last->time_ms == changes->all[0].time_ms && catalog_began_with_slots(r);
-        claim.epoch = last->epoch;
+        claim.epoch = cursor_epoch(at, last);
         claim.state = last->state;
         if (beats(c, &claim, &c->best[slot]))
             c->best[slot] = claim;
@@ -225,19 +253,31 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
             c->best[slot].unsure |= c->best[slot].run == r;
 }
 
-/* Rule 7. */
+static bool serves(const struct archive_change *change)
+{
+    return change != NULL && (change->state == ARCHIVE_SLOT_OWNED || change->state == ARCHIVE_SLOT_MIGRATING);
+}
+
+/* Rule 7. At the time of a change, the master has had the slot if it served it before or after the change. */
 static void mark_overtaken(struct claims *c, const struct catalog_run *r)
 {
     const struct archive_changes *changes = &r->notes.changes;
+    struct cursor at = {.next = 0};
 
     if (is_superseded(c, r) || is_removed(c, r))
         return;
-    for (const struct archive_change *change = changes->all; change < changes->all + changes->count; change++) {
-        if (change->state != ARCHIVE_SLOT_OWNED && change->state != ARCHIVE_SLOT_MIGRATING)
-            continue;
-        for (struct claim *best = &c->best[change->first]; best <= &c->best[change->last]; best++)
-            best->overtaken |= best->history != r->history && change->epoch > best->epoch && change->time_ms > best->until_ms;
+    for (; at.next < changes->count; cursor_step(&at, changes)) {
+        const struct archive_change *change = &changes->all[at.next];
+
+        for (unsigned slot = change->first; slot <= change->last; slot++) {
+            const struct archive_change *held = serves(change) ? change : cursor_last(&at, changes, slot);
+            struct claim *best = &c->best[slot];
+
+            best->overtaken |=
+                serves(held) && best->history != r->history && cursor_epoch(&at, held) > best->epoch && change->time_ms > best->until_ms;
+        }
     }
+    cursor_reset(&at);
 }
 
 /* Rule 7. Its epoch does not count, because a shard that has lost its data goes on with the one that it had. */

@@ -4,6 +4,8 @@
  * Times come from the clock of the log's frames, so a change and the frames around it are in the right order. If the notes differ from
  * the base, as after a crash or in a new run, the difference is added as a change whose exact time is unknown.
  *
+ * A restore compares the epochs of the masters' claims. So an epoch that rises without a change of the slots is noted too.
+ *
  * A failover ends a master's notes as a crash does: they keep its slots, and its archive ends at that time. If the loss of the slots were
  * noted, the archive would end with slots that have no owner whenever the successor stops before it has archived.
  */
@@ -45,6 +47,8 @@ struct slot_record {
     msec_t ok_ms;      /* since when the cluster has been up, by the steady clock; 0: it is down */
     uint8_t base[SLOTS], now[SLOTS];
     struct archive_change base_change; /* the last one that went into the base */
+    struct archive_change raised;      /* the time and epoch of the first map, or of the last one that had only a higher epoch */
+    uint64_t epoch;                    /* of the last map */
     struct archive_changes pending;
     size_t added;                    /* so many of them are in notes that are being saved */
     bool unnoted[SLOTS];             /* a change of the slot has gone into the base without being saved */
@@ -273,7 +277,13 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     if (!r->failed_over && memcmp(r->now, states, sizeof states) != 0) {
         archive_changes_diff(&r->pending, r->now, states, &when);
         memcpy(r->now, states, sizeof states);
+    } else if (epoch > r->epoch) {
+        r->raised = when;
+        r->news = true;
     }
+    if (epoch < r->epoch) /* it has no slots, and may begin with a low epoch in another cluster */
+        r->raised.epoch = 0;
+    r->epoch = epoch;
     r->news |= r->pending.count > before;
     emptied = r->has_slots && any == 0;
     r->has_slots = any != 0;
@@ -497,6 +507,26 @@ static void make_room(struct archive_changes *c)
     *c = shorter;
 }
 
+/* One slot is repeated with the raised epoch, which then counts for all slots of the run. */
+static void epoch_add(const struct slot_record *r, struct archive_changes *c)
+{
+    const uint8_t *owned = memchr(r->now, ARCHIVE_SLOT_OWNED, SLOTS);
+    struct archive_change change = r->raised;
+    size_t last = c->count;
+
+    if (owned == NULL)
+        return;
+    change.first = change.last = (slot_t)(owned - r->now);
+    change.state = ARCHIVE_SLOT_OWNED;
+    while (last > 0 && (change.first < c->all[last - 1].first || change.first > c->all[last - 1].last))
+        last--;
+    if (last == 0 || c->all[last - 1].epoch >= change.epoch)
+        return;
+    if (change.time_ms < c->all[c->count - 1].time_ms)
+        change.from_ms = change.time_ms = c->all[c->count - 1].time_ms;
+    archive_changes_add(c, &change);
+}
+
 static bool identity_add(const struct slot_record *r, struct archive_notes *notes)
 {
     bool peers = r->has_peers && !slice_equal(buf_slice(&r->peers), buf_slice(&notes->peers));
@@ -532,6 +562,7 @@ bool slot_record_add_to(struct slot_record *r, struct archive_notes *notes, msec
     archive_changes_diff(c, noted, r->base, &when);
     for (r->added = 0; r->added < r->pending.count; r->added++)
         archive_changes_add(c, &r->pending.all[r->added]);
+    epoch_add(r, c);
     changed = identity_add(r, notes);
     r->news = false;
     pthread_mutex_unlock(&r->lock);

@@ -554,6 +554,27 @@ static void take_over_and_remove(struct life *l)
     archive_all(l, r);
 }
 
+/* A replica takes over, archives and stops without a write. Its master returns with its old history, and outbids the replica's epoch. */
+static void take_back(struct life *l)
+{
+    struct region *r = &l->active;
+    const unsigned range = below(l, LIFE_RANGES), shard = r->owner[range];
+    const slot_t slot = (slot_t)(range * LIFE_RANGE_SLOTS);
+
+    tell(l, r, "brief successor in shard", shard);
+    archive_all(l, r);
+    r->shards[shard].down = true;
+    pass(l, 1);
+    l->other = *r;
+    term_begin(l, &l->other, shard, UNMARKED);
+    archive(l, &l->other, &l->other.shards[shard]);
+    pass(l, 1 + below(l, 3));
+    r->shards[shard].down = false;
+    r->epoch = l->other.epoch + 1;
+    archive_changes_add(&r->shards[shard].term->notes.changes,
+                        &(struct archive_change){l->now_ms, l->now_ms, r->epoch, slot, slot, ARCHIVE_SLOT_OWNED});
+}
+
 /* ---- Changes of the active region ---- */
 
 static void activate(struct life *l, struct region *r, const char *event)
@@ -639,6 +660,8 @@ void life_go_on(struct life *l)
         lose_data(l, &l->active);
     else if (!l->o.group && below(l, 8) == 0)
         take_over_and_remove(l);
+    else if (!l->o.group && below(l, 8) == 0)
+        take_back(l);
     else
         local_events(l, &l->active, 1);
     pass(l, 1);

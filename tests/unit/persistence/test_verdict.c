@@ -337,6 +337,14 @@ START_TEST(verdict__holds_for_rare_lives_of_a_group)
 }
 END_TEST
 
+/* A master gives a slot away while its replaced predecessor, or a brief successor, still has a claim to it. */
+START_TEST(verdict__holds_for_rare_lives_of_a_cluster)
+{
+    check_life(&(struct trial){.seed = 52, .options = {.archive_faults = true}});
+    check_life(&(struct trial){.seed = 190});
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -353,5 +361,6 @@ int main(void)
     tcase_add_test(tests, verdict__is_exact_for_a_group_with_a_repository_for_each_region);
     tcase_add_test(tests, verdict__is_exact_for_a_group_of_version_0_8);
     tcase_add_test(tests, verdict__holds_for_rare_lives_of_a_group);
+    tcase_add_test(tests, verdict__holds_for_rare_lives_of_a_cluster);
     return suite_run("verdict", tests);
 }

@@ -1,0 +1,73 @@
+"""A replica takes over and archives for a moment. Its former master then goes on, and has never been a replica in between."""
+from harness.cluster import Cluster
+from harness.in_sync import ask
+from harness.replicas import wait_linked
+from harness.restore_verdicts import keys
+from harness.runner import equal, test
+from harness.server import Server, must, wait_until
+from harness.snapshots import Repository, archived, archiving
+
+
+def replace_for_a_moment(cluster: Cluster, repository: Repository) -> Server:
+    """Returns the old master. It is stopped, and can outbid its successor with CLUSTER BUMPEPOCH."""
+    old: Server = cluster.nodes[0]
+    brief: Server = cluster.nodes[1]
+    for epoch, node in enumerate(cluster.nodes, 1):
+        must(node, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
+    must(old, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    must(brief, "CLUSTER", "MEET", "127.0.0.1", old.port)
+    with brief.connect() as c:
+        wait_until(lambda: c.command("CLUSTER", "REPLICATE", cluster.id_of(old))[0] == "+", 30, "the replica knows its master")
+    wait_linked(brief)
+    cluster.wait_ok()
+    repository.backup(old)
+    must(old, "SET", "a", 1)
+    old.stop()
+    must(brief, "CLUSTER", "FAILOVER", "TAKEOVER")
+    archived(brief)
+    brief.stop()
+    return old
+
+
+def check_latest(cluster: Cluster, repository: Repository, old: Server) -> None:
+    wait_until(lambda: cluster.info(old)["cluster_state"] == "ok", 30, "the old master serves")
+    must(old, "SET", "b", 1)
+    equal(old.stop(), 0)
+    equal(keys(repository, "--until=all"), "a b")
+
+
+@test("a master that takes its slots back with a higher epoch has the latest state", seconds=120)
+def _() -> None:
+    with Cluster(2, create=False, **archiving(repository := Repository())) as cluster:
+        old = replace_for_a_moment(cluster, repository).start()
+        archived(old)
+        must(old, "CLUSTER", "BUMPEPOCH")
+        check_latest(cluster, repository, old)
+
+
+@test("a master's higher epoch reaches the archive although it was raised before a restart", seconds=120)
+def _() -> None:
+    with Cluster(2, create=False, **archiving(repository := Repository())) as cluster:
+        old = replace_for_a_moment(cluster, repository)
+        old.options["archive-repository"] = None
+        must(old.start(), "CLUSTER", "BUMPEPOCH")
+        old.stop()
+        old.options["archive-repository"] = repository.path
+        check_latest(cluster, repository, old.start())
+
+
+@test("a replaced master whose new epoch is still the lower one does not have the latest state", seconds=120)
+def _() -> None:
+    with Cluster(2, create=False, **archiving(repository := Repository())) as cluster:
+        old, successor = replace_for_a_moment(cluster, repository), cluster.nodes[1].start()
+        wait_until(lambda: ask(successor, "SET", "c", 1) == "OK", 30, "the successor serves")
+        must(spare := cluster.add_server(), "CLUSTER", "SET-CONFIG-EPOCH", 10)
+        must(spare, "CLUSTER", "MEET", "127.0.0.1", successor.port)
+        wait_until(lambda: cluster.info(successor)["cluster_current_epoch"] == "10", 30, "the successor has heard of epoch 10")
+        must(successor, "CLUSTER", "BUMPEPOCH")
+        successor.stop()
+        spare.stop()
+        must(old.start(), "CLUSTER", "BUMPEPOCH")
+        archived(old)
+        old.stop()
+        equal(keys(repository, "--until=all"), "a c")
