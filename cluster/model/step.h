@@ -301,6 +301,7 @@ enum cluster_action_type {
     CLUSTER_LEFT,          /* RESET is complete: the node is an empty master that knows no other node */
     CLUSTER_LOSS_ACCEPTED, /* an operator has given up the data that this master lost: let its replicas know, durably. Before PERSIST */
     CLUSTER_SET_RESET,     /* SYNCSET RESET was accepted. It comes before the CLUSTER_SYNC that ends the term */
+    CLUSTER_TERM_REGAINED, /* this master has won a term after another node had one: begin a history, as a promotion does */
     CLUSTER_MASTER_BACK,   /* a new process of this replica's master was admitted, and may serve before the link has found it */
     CLUSTER_DELIVER,       /* channel, bytes, sharded: a PUBLISH from another node for this node's subscribers. offset: if it is from this
                         * replica's master, where that one's stream stood; else 0 */

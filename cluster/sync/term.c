@@ -176,6 +176,13 @@ void term_hold(struct cluster *c, const struct sync_record *first)
     roster_begin(c, first);
 }
 
+/* Some nodes may have heard the claim of this master's successor, and may be the only ones that still know that node. */
+static void regain(struct cluster *c)
+{
+    action_add(c, CLUSTER_TERM_REGAINED);
+    (void)sync_role_resist(c, c->current_epoch);
+}
+
 static void win(struct cluster *c)
 {
     struct own_term *t = &c->sync->term;
@@ -197,8 +204,8 @@ static void win(struct cluster *c)
         election_conclude(c, t->reset);
     else if (t->reset)
         (void)stepdown_accept_loss(c);
-    else if (was_replaced) /* some nodes may have heard its successor's claim, and may be the only ones that still know that node */
-        (void)sync_role_resist(c, c->current_epoch);
+    else if (was_replaced)
+        regain(c);
     t->reset = false;
 }
 

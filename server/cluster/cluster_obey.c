@@ -317,6 +317,9 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_SET_RESET:
         repl_note_reset(s->repl);
         break;
+    case CLUSTER_TERM_REGAINED:
+        repl_note_regained_term(s->repl);
+        break;
     case CLUSTER_MASTER_BACK:
         if (s->repl != NULL)
             repl_link_note_running_master(s->repl);

@@ -43,7 +43,8 @@ enum err repl_sync_reset(struct repl *r, bool force) WARN_UNUSED;
 /* The same for the cluster core: quick, and done when it returns. node_id: 40 hex digits of the primary. */
 void repl_follow(struct repl *r, const char *node_id, const char *ip, uint16_t port);
 void repl_promote(struct repl *r);
-void repl_note_reset(struct repl *r); /* the core has accepted SYNCSET RESET */
+void repl_note_reset(struct repl *r);         /* the core has accepted SYNCSET RESET */
+void repl_note_regained_term(struct repl *r); /* CLUSTER_TERM_REGAINED */
 
 /* ---- What the commands need ---- */
 

@@ -295,6 +295,15 @@ void repl_note_reset(struct repl *r)
     pthread_mutex_unlock(&r->role.lock);
 }
 
+/* The other node may have archived a history. A restore follows the history that began last, so that must be this master's. */
+void repl_note_regained_term(struct repl *r)
+{
+    pthread_mutex_lock(&r->role.lock);
+    if (!node_is_replica(r->node))
+        must(repl_role_begin_history(r, LAST_WRITES_ALL), "creating a new replication ID");
+    pthread_mutex_unlock(&r->role.lock);
+}
+
 /* ---- FAILOVER ---- */
 
 const char *repl_failover_name(const struct repl *r)

@@ -46,6 +46,23 @@ START_TEST(term__a_restarted_master_leads_only_when_a_record_of_a_new_term_is_st
 }
 END_TEST
 
+START_TEST(term__a_restarted_master_begins_a_history_only_if_another_node_has_had_a_term)
+{
+    struct sync_scene s;
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'a', .record = "1.3 on ab acd"});
+    if (_i == 1) {
+        sync_scene_refuse(&s, 'c', 2, "2.0 on ba acd");
+        sync_scene_run(&s, 2 * SYNC_LEASE_MAX_MS, "cde");
+    }
+    sync_scene_report(&s, 0, 0);
+    sync_scene_accept(&s, "c");
+    ck_assert(is_master(&s) && s.view.term != 0);
+    ck_assert_int_eq(lab_action(&s.l, CLUSTER_TERM_REGAINED, 0) != NULL, _i);
+    lab_close(&s.l);
+}
+END_TEST
+
 START_TEST(term__a_failover_goes_from_votes_to_term_to_claim_without_a_tick)
 {
     struct sync_scene s;
@@ -258,6 +275,7 @@ int main(void)
     TCase *tests = tcase_create("all");
 
     tcase_add_test(tests, term__a_restarted_master_leads_only_when_a_record_of_a_new_term_is_stored);
+    tcase_add_loop_test(tests, term__a_restarted_master_begins_a_history_only_if_another_node_has_had_a_term, 0, 2);
     tcase_add_test(tests, term__a_failover_goes_from_votes_to_term_to_claim_without_a_tick);
     tcase_add_loop_test(tests, term__the_winner_waits_for_its_lease_unless_the_holder_has_promised, 0, 2);
     tcase_add_test(tests, term__a_replica_that_has_just_started_waits_for_a_lease_that_it_may_have_granted);
