@@ -139,10 +139,15 @@ static lsn_t committed_as_master(const struct commit_gate *g)
     return commit_gate_mode(g) == COMMIT_MASTER && committed != 0 ? committed : g->committed_as_master;
 }
 
-/* Under lock. */
+static bool is_master_mode(enum commit_mode mode)
+{
+    return mode == COMMIT_MASTER || mode == COMMIT_NO_TERM;
+}
+
+/* Under lock. A replica's log may have been cut or replaced, so a promotion forgets what the node has committed as a master before. */
 static void change_state(struct commit_gate *g, uint64_t state, bool forget_position)
 {
-    g->committed_as_master = committed_as_master(g);
+    g->committed_as_master = is_master_mode(mode_of(state)) && !is_master_mode(commit_gate_mode(g)) ? 0 : committed_as_master(g);
     g->others = 0;
     atomic_store(&g->lease_until_us, 0);
     if (forget_position)

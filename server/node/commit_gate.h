@@ -68,7 +68,7 @@ int64_t commit_gate_now_us(void); /* CLOCK_BOOTTIME */
 /* The commit position; 0 if none is known. */
 lsn_t commit_gate_position(const struct commit_gate *g);
 
-/* The last position that this process has committed as a master, in its present term or an earlier one; 0 if there is none. */
+/* The last position that the node has committed as a master since its start or last promotion; 0 if there is none. */
 lsn_t commit_gate_position_as_master(struct commit_gate *g);
 
 /* While a master is stalled, new data commands are refused with NOREPLICAS. Held output goes on waiting. */

@@ -93,6 +93,24 @@ START_TEST(gate__follows_appendfsync_while_it_is_off)
 }
 END_TEST
 
+START_TEST(gate__remembers_what_a_master_has_committed_until_it_is_promoted_again)
+{
+    struct commit_ticket ticket;
+
+    commit_gate_set_mode(gate, COMMIT_MASTER);
+    ticket = write_one();
+    sync_own();
+    commit_gate_advance(gate, ticket.position, COMMIT_LEASE_FOREVER);
+    ck_assert_uint_eq(commit_gate_position_as_master(gate), ticket.position);
+    commit_gate_end_term(gate);
+    commit_gate_set_mode(gate, COMMIT_REPLICA);
+    commit_gate_advance(gate, ticket.position + 1, 0);
+    ck_assert_uint_eq(commit_gate_position_as_master(gate), ticket.position);
+    commit_gate_set_mode(gate, COMMIT_NO_TERM);
+    ck_assert_uint_eq(commit_gate_position_as_master(gate), 0);
+}
+END_TEST
+
 START_TEST(gate__commits_only_what_the_master_and_all_others_have_synced)
 {
     struct commit_ticket first, second;
@@ -315,6 +333,7 @@ int main(void)
     tcase_add_checked_fixture(t, open_gate, close_gate);
     tcase_set_timeout(t, 60);
     tcase_add_test(t, gate__follows_appendfsync_while_it_is_off);
+    tcase_add_test(t, gate__remembers_what_a_master_has_committed_until_it_is_promoted_again);
     tcase_add_test(t, gate__commits_only_what_the_master_and_all_others_have_synced);
     tcase_add_test(t, gate__waits_for_a_joining_member_without_taking_back_a_commit);
     tcase_add_test(t, gate__holds_committed_output_until_the_lease_is_renewed);
