@@ -5,8 +5,9 @@ import pathlib
 
 from harness.failing_call import FailingCall
 from harness.lost_files import KEYS, refusal, shell, write
+from harness.restoring import restored_content
 from harness.runner import equal, test, true
-from harness.server import Server, must, redis
+from harness.server import Server, must, redis, temporary_folder
 from harness.snapshots import Repository
 
 
@@ -86,3 +87,14 @@ def _() -> None:
         equal(other.read(), "other\n")
     repository.run("export", "latest", folder / "link")
     equal([(folder / "link").is_symlink(), (folder / "real").read_bytes()[:5], list(folder.glob("real.*"))], [True, b"REDIS", []])
+
+
+@test("a restore into a running server works although TMPDIR is longer than the path of a socket may be")
+def _() -> None:
+    repository = Repository()
+    with Server() as source:
+        must(source, "SET", "a", 1)
+        repository.backup(source)
+    (scratch := pathlib.Path(temporary_folder(), "long" * 30)).mkdir()
+    repository.environment = {"TMPDIR": str(scratch)}
+    equal([list(restored_content(repository)), list(scratch.iterdir())], [[b"a"], []])

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/statvfs.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -34,7 +35,8 @@ enum {
 struct helper {
     pid_t process;
     uint64_t memory_bytes;
-    char folder[VFS_PATH_MAX]; /* of the socket: its path must be short */
+    char folder[VFS_PATH_MAX]; /* of the socket */
+    int folder_fd;             /* -1, unless the socket's path leads through it */
     char socket[VFS_PATH_MAX], log[VFS_PATH_MAX];
     struct link *link;
 };
@@ -156,18 +158,32 @@ static enum err await(struct helper *h)
 
 /* ---- Life ---- */
 
+/* The path of a socket has at most 107 bytes, but TMPDIR may be longer. */
+static enum err name_socket(struct helper *h)
+{
+    vfs_path(h->socket, h->folder, "socket");
+    if (strlen(h->socket) < sizeof((struct sockaddr_un){0}).sun_path)
+        return OK;
+    h->folder_fd = open(h->folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (h->folder_fd < 0)
+        return err_set(ERR_IO, "%s: %s", h->folder, strerror(errno));
+    snprintf(h->socket, sizeof h->socket, "/proc/%d/fd/%d/socket", (int)getpid(), h->folder_fd);
+    return OK;
+}
+
 enum err helper_start(const struct helper_options *o, struct helper **out)
 {
     struct helper *h = xcalloc(1, sizeof *h);
     char program[VFS_PATH_MAX];
     enum err e;
 
-    h->process = -1;
+    h->process = h->folder_fd = -1;
     h->memory_bytes = machine_here().memory_bytes / MEMORY_PART;
     helper_program(o->program, program);
     e = helper_folder(NULL, h->folder);
+    if (e == OK)
+        e = name_socket(h);
     if (e == OK) {
-        vfs_path(h->socket, h->folder, "socket");
         vfs_path(h->log, h->folder, LOG_NAME);
         h->process = fork();
         if (h->process == 0)
@@ -199,6 +215,8 @@ void helper_stop(struct helper *h)
         kill(h->process, SIGKILL); /* nobody needs what it would still write */
         (void)waitpid(h->process, NULL, 0);
     }
+    if (h->folder_fd >= 0)
+        close(h->folder_fd);
     if (h->folder[0] != '\0')
         folder_remove(h->folder);
     free(h);
