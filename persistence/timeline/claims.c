@@ -458,7 +458,8 @@ static void ended_claim_explain(struct claims *c, unsigned slot)
         (void)timestamp_format(best->until_ms, time);
     if (lived_on(c, best))
         lack_add(c->lacks, slot, LACK_NO_OWNER,
-                 "slot %u had moved to a master whose log of that time is not archived: it stopped too soon, or has no archive-repository",
+                 "slot %u had moved to a master whose log of that time is not archived: it stopped too soon, or has no archive-repository. "
+                 "Or the slot had no owner, as during redis-cli --cluster fix",
                  slot);
     else if (best->run == NULL && c->catalog->histories[best->history].last_run == NULL)
         lack_add(c->lacks, slot, LACK_NO_OWNER, "no log of the master of slot %u was archived: set archive-repository on all nodes", slot);
