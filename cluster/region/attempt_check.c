@@ -321,6 +321,18 @@ static enum attempt_verdict standby_has_caught_up(struct cluster *c, struct atte
                   attempt_name_node(c, owner->id), LAG_MAX_MS / 1000);
 }
 
+/* New masters that do not know each other would each see only their own slots. */
+static enum attempt_verdict standby_knows_itself(struct cluster *c, struct attempt *a)
+{
+    const uint64_t members = attendance_of(a, true).members;
+
+    for (const struct attempt_peer *p = a->peers; p < a->peers + a->peer_count && !cluster_is_group(c); p++)
+        if (p->is_standby && p->is_member && p->report.region_size < members)
+            return object(a, ATTEMPT_RETRY, "TRYAGAIN Node %s does not know all nodes of region %s yet", attempt_name_node(c, p->id),
+                          a->region);
+    return ATTEMPT_GO;
+}
+
 static enum attempt_verdict standby_could_serve(struct cluster *c, struct attempt *a)
 {
     for (const struct attempt_peer *p = a->peers; p < a->peers + a->peer_count; p++)
@@ -379,8 +391,8 @@ enum attempt_verdict attempt_check(struct cluster *c, struct attempt *a)
         members_are_no_clones, standby_has_majority,  earlier_attempts_are_harmless, every_slot_has_a_copy,      NULL,
     };
     static attempt_rule *const switchover[] = {
-        every_node_has_a_region,       all_writers_take_part, nobody_objects,      standby_has_majority,
-        earlier_attempts_are_harmless, standby_has_caught_up, standby_could_serve, NULL,
+        every_node_has_a_region, all_writers_take_part, nobody_objects,      standby_has_majority, earlier_attempts_are_harmless,
+        standby_knows_itself,    standby_has_caught_up, standby_could_serve, NULL,
     };
     enum attempt_verdict verdict = ATTEMPT_GO;
 

@@ -1,6 +1,7 @@
 /*
  * test_promotion.c - promotions and switchovers between real cores, with a fault at each step. Most tests run on a cluster and on a group.
  */
+#include "cluster/bus/handshake.h"
 #include "cluster/model/node.h"
 #include "promotion_scene.h"
 #include "tests/unit/suite.h"
@@ -264,6 +265,21 @@ START_TEST(too_few_copies__refuse_a_switchover_and_are_a_warning_before_a_promot
     net_kill(net, "abc");
     ck_assert_str_eq(run(D, PROMOTION_PLAN, false), "OK");
     assert_plan(D, "warning:Shards that will not serve until you add a replica or lower sync-min-copies: 1.");
+}
+END_TEST
+
+START_TEST(switchover__waits_until_the_standby_nodes_know_each_other)
+{
+    struct cluster *e;
+
+    regions_set_up(LAYOUT_CLUSTER);
+    e = net->hosts[E].core;
+    handshake_remove_node(e, node_find(e, net->hosts[D].core->myself->id));
+    begin(A, PROMOTION_SWITCHOVER);
+    step_until(A, "state:paused");
+    ck_assert_ptr_nonnull(node_find(e, net->hosts[D].core->myself->id));
+    ck_assert_str_eq(regions_outcome(A), "OK");
+    assert_settles_in("west");
 }
 END_TEST
 
@@ -640,6 +656,7 @@ int main(void)
     tcase_add_loop_test(tests, switchover__is_abandoned_if_a_slot_moves_or_the_log_grows_during_the_pause, 0, 2);
     tcase_add_loop_test(tests, switchover__loses_no_write_if_a_failover_begins_at_any_step, 0, LAYOUTS);
     tcase_add_test(tests, too_few_copies__refuse_a_switchover_and_are_a_warning_before_a_promotion);
+    tcase_add_test(tests, switchover__waits_until_the_standby_nodes_know_each_other);
     tcase_add_loop_test(tests, two_operators__change_the_region_once_whenever_the_second_begins, 0, 2 * LAYOUTS);
     tcase_add_loop_test(tests, promotion__is_refused_while_any_active_node_answers, 0, LAYOUTS);
     tcase_add_loop_test(tests, promotion__is_refused_while_another_standby_node_hears_the_active_region, 0, LAYOUTS);
