@@ -197,14 +197,16 @@ static void forget(struct cluster *c, const struct node *sender, const struct co
 {
     struct node *n = node_find(c, entry->id);
     msec_t ttl = entry->ttl_s > BLACKLIST_TTL_MS / 1000 ? BLACKLIST_TTL_MS : (msec_t)entry->ttl_s * 1000;
+    const msec_t asked_at = c->now + ttl - BLACKLIST_TTL_MS;
 
     if (n == NULL || n == c->myself || n == sender || n == c->myself->master || node_is(n, NODE_HANDSHAKE))
         return;
-    if (n->was_banned && c->now + ttl - BLACKLIST_TTL_MS <= n->joined) /* the MEET is newer than that request */
+    if (n->was_banned && asked_at <= n->joined) /* the MEET is newer than that request */
+        return;
+    if (!removal_add_relayed(c, n, asked_at))
         return;
     action_log(c, LOG_NOTICE, "Forgot node %.40s at the request of node %.40s", n->id, sender->id);
     handshake_forget(c, n->id, ttl);
-    removal_add(c, n);
     handshake_remove_node(c, n);
     cluster_changed_durable(c); /* from now on, CLUSTER FORGET of that node replies OK at once */
 }

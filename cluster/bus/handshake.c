@@ -343,6 +343,13 @@ void handshake_forget(struct cluster *c, const char *id, msec_t ttl_ms)
     c->bus->blacklist[c->bus->blacklist_count++].until = c->now + ttl_ms;
 }
 
+void handshake_unforget(struct cluster *c, const char *id)
+{
+    for (size_t i = 0; i < c->bus->blacklist_count; i++)
+        if (memcmp(c->bus->blacklist[i].id, id, CLUSTER_ID_SIZE) == 0)
+            c->bus->blacklist[i].until = c->now;
+}
+
 void handshake_forget_none(struct cluster *c)
 {
     c->bus->blacklist_count = 0;

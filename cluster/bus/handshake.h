@@ -50,6 +50,7 @@ bool handshake_probe_answered(const struct cluster *c);
 /* The blacklist of FORGET. */
 bool handshake_forgotten(struct cluster *c, const char *id);
 void handshake_forget(struct cluster *c, const char *id, msec_t ttl_ms);
+void handshake_unforget(struct cluster *c, const char *id);
 void handshake_forget_none(struct cluster *c);
 unsigned handshake_write_forgotten(struct cluster *c, struct buf *b); /* extensions; returns their number */
 

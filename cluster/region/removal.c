@@ -79,6 +79,8 @@ static void merge(struct cluster *c, const char *id, uint64_t version)
     entry->learned_at = c->now;
     entry->has_met = false;
     list->changes++;
+    if (version % 2 == 0) /* gossip may bring the node back now */
+        handshake_unforget(c, id);
     cluster_changed_heard(c);
 }
 
@@ -94,14 +96,32 @@ static void set_removed(struct cluster *c, const char *id, bool is_removed)
 
 /* ---- Membership ---- */
 
-void removal_add(struct cluster *c, const struct node *n)
+/* Returns whether the node belongs in the list. */
+static bool begin_removal(struct cluster *c, const struct node *n)
 {
     if (node_is_standby(c->myself) && !node_is_standby(n)) /* that is for the active region to say */
-        return;
+        return false;
     if (node_is_standby(n) && !node_is_standby(c->myself))
         removal_note_any_standby(c);
-    if ((c->generation > 0 || cluster_is_group(c)) && !node_is(n, NODE_HANDSHAKE) && !region_has_bug(c, REGION_BUG_REMOVAL_FORGOTTEN))
+    return (c->generation > 0 || cluster_is_group(c)) && !node_is(n, NODE_HANDSHAKE) && !region_has_bug(c, REGION_BUG_REMOVAL_FORGOTTEN);
+}
+
+void removal_add(struct cluster *c, const struct node *n)
+{
+    if (begin_removal(c, n))
         set_removed(c, n->id, true);
+}
+
+bool removal_add_relayed(struct cluster *c, const struct node *n, msec_t asked_at)
+{
+    const uint64_t version = 2 * (uint64_t)(asked_at > 0 ? asked_at : 0) + 1;
+    const struct removal *entry = find(c, n->id);
+
+    if (entry != NULL && entry->version % 2 == 0 && entry->version > version)
+        return false;
+    if (begin_removal(c, n))
+        merge(c, n->id, version);
+    return true;
 }
 
 bool removal_has(const struct cluster *c, const char *id)

@@ -13,6 +13,9 @@ enum { REMOVALS_MAX = 4096 }; /* a further one displaces the oldest */
 /* Call this before a node leaves the table because it is no longer a member. */
 void removal_add(struct cluster *c, const struct node *n);
 
+/* The same for a CLUSTER FORGET that another node got at that time. False: the node has been added again since, and stays. */
+bool removal_add_relayed(struct cluster *c, const struct node *n, msec_t asked_at);
+
 /*
  * A group has removed its last standby node. Until it hears a standby node in this generation, no promotion counts. That also covers nodes
  * that it never knew, because they joined the standby behind a cut link.
