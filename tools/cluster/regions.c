@@ -146,6 +146,18 @@ static enum err require_membership(const struct takeover *t)
                    t->active.answering, t->is_group ? "group" : "cluster");
 }
 
+/* The nodes do not know that they have been removed, so their advice is to stop the region that has removed them. */
+static enum err refuse_plan(const struct takeover *t, struct slice plan)
+{
+    const enum err e = err_set(ERR_INVALID, "%s", PRINTABLE(info_text_field(plan, "refusal")));
+
+    if (!t->is_removed || strstr(err_text(), " is reachable: ") == NULL)
+        return e;
+    return err_set(ERR_INVALID, "these nodes still hear the region that has removed them, so nothing was changed. To make them a separate "
+                                "%s, block the traffic between the two regions first",
+                   t->is_group ? "group" : "cluster");
+}
+
 /* What refuses a switchover may pass in a moment, so there the attempt itself decides. */
 static enum err show_plan(struct takeover *t)
 {
@@ -159,7 +171,7 @@ static enum err show_plan(struct takeover *t)
     if (e == OK)
         e = require_membership(t);
     if (e == OK && !info_text_is(buf_slice(&plan.text), "possible", "1") && (t->is_promotion || t->arguments->simulate))
-        e = err_set(ERR_INVALID, "%s", PRINTABLE(info_text_field(buf_slice(&plan.text), "refusal")));
+        e = refuse_plan(t, buf_slice(&plan.text));
     answer_free(&plan);
     return e;
 }
