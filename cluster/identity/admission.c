@@ -1,5 +1,5 @@
 /*
- * admission.c - one process for each node ID (rules 1 to 3, and 11 to 13).
+ * admission.c - one process for each node ID (rules 1 to 3, and 11 to 14).
  *
  * (1) A process that is not admitted changes nothing here: no address, claim, vote, record or lease.
  * (2) A process is called a duplicate only after the admitted one has repeated its run, which proves that both were running at once.
@@ -256,6 +256,30 @@ static void meet_again(struct cluster *c, const struct link *l, const struct cod
         handshake_with_sender(c, l, h);
 }
 
+/* Rule 14. Returns a working master that would lose slots to the sender, or NULL. Regions have their own rules for a later generation. */
+static const struct node *victim_of(const struct cluster *c, const struct codec_header *h)
+{
+    if (cluster_is_group(c) || h->master[0] != '\0' || !region_generations_match(h->generation, c->generation))
+        return NULL;
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        const struct node *owner = c->owner[slot];
+
+        if (bit_get(h->slots, slot) && owner != NULL && owner->config_epoch < h->config_epoch && !node_is(owner, NODE_PFAIL | NODE_FAIL))
+            return owner;
+    }
+    return NULL;
+}
+
+static bool refuses_usurper(struct cluster *c, const struct codec_header *h)
+{
+    const struct node *victim = node_find(c, h->sender) == NULL ? victim_of(c, h) : NULL;
+
+    if (victim != NULL)
+        action_log(c, LOG_WARNING, "Refusing to meet the unknown node %s with port %u, because it would take slots from the master %s",
+                   h->sender, h->port, victim->id);
+    return victim != NULL;
+}
+
 bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
                               struct slice message)
 {
@@ -265,7 +289,11 @@ bool admission_takes_stranger(struct cluster *c, struct link *l, const struct co
         return false;
     if (link_is_inbound(l)) {
         meet_again(c, l, h, note);
-        return false;
+        return h->type == CODEC_MEET && refuses_usurper(c, h);
+    }
+    if (node_is(met, NODE_HANDSHAKE) && handshake_forgotten(c, h->sender) && refuses_usurper(c, h)) { /* the others would ignore it */
+        handshake_remove_node(c, met);
+        return true;
     }
     if (!node_is(met, NODE_HANDSHAKE) || node_find(c, h->sender) != NULL || !clone_signs_in_stranger(c, h, note, message))
         return false;
