@@ -269,7 +269,8 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
         r->base_change = when;
     }
     memcpy(r->node, map->nodes[map->myself].id, sizeof r->node);
-    if (any != 0) /* a node that is removed forgets its peers, but its log still belongs to their cluster */
+    /* A node that is removed forgets its peers, but its log still belongs to their cluster. A successor may be new in its first map. */
+    if (any != 0 || (r->has_slots && r->failed_over))
         peers_take(r, map);
     if (r->pending.count > PENDING_MAX)
         drop_pending(r);

@@ -1,8 +1,10 @@
 """A replica takes over and archives for a moment. Its former master then goes on, and has never been a replica in between."""
 from harness.cluster import Cluster
 from harness.in_sync import ask
+from harness.moving_replicas import add_replica
 from harness.replicas import wait_linked
 from harness.restore_verdicts import keys
+from harness.restoring import content
 from harness.runner import equal, test
 from harness.server import Server, must, wait_until
 from harness.snapshots import Repository, archived, archiving
@@ -32,8 +34,13 @@ def replace_for_a_moment(cluster: Cluster, repository: Repository) -> Server:
 def check_latest(cluster: Cluster, repository: Repository, old: Server) -> None:
     wait_until(lambda: cluster.info(old)["cluster_state"] == "ok", 30, "the old master serves")
     must(old, "SET", "b", 1)
-    equal(old.stop(), 0)
+    archived(old)
     equal(keys(repository, "--until=all"), "a b")
+    with Server() as target:
+        repository.run("restore", "--keys=*", "--node=1", "--until=all", f"--port={target.port}", "latest")
+        equal(sorted(content([target])), [b"a", b"b"], "the keys of that node")
+    repository.backup(old)
+    equal(keys(repository), "a b")
 
 
 @test("a master that takes its slots back with a higher epoch has the latest state", seconds=120)
@@ -71,3 +78,54 @@ def _() -> None:
         archived(old)
         old.stop()
         equal(keys(repository, "--until=all"), "a c")
+
+
+@test("a forgotten replica that calls itself a master takes over only when a member meets it, and then has the latest state", seconds=120)
+def _() -> None:
+    with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
+        must(old := cluster.nodes[0], "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        cluster.wait_ok()
+        forgotten = add_replica(cluster, old, **archiving(repository))
+        repository.backup(old)
+        node_id = cluster.id_of(forgotten)
+        forgotten.stop()
+        must(old, "CLUSTER", "FORGET", node_id)
+        forgotten.start()
+        must(forgotten, "CLUSTER", "FAILOVER", "TAKEOVER")
+        archived(forgotten)
+        for count, (sender, receiver) in enumerate(((forgotten, old), (old, forgotten)), 1):
+            must(sender, "CLUSTER", "MEET", "127.0.0.1", receiver.port)
+            wait_until(lambda: old.log_tail(100).count("Refusing to meet") >= count, 30, "the master refuses")
+        must(old, "SET", "lost", 1)
+        archived(old.restart())  # it no longer remembers the CLUSTER FORGET
+        must(old, "CLUSTER", "MEET", "127.0.0.1", forgotten.port)
+        wait_linked(old)
+        must(forgotten, "SET", "kept", 1)
+        archived(forgotten)
+        old.stop()
+        equal(keys(repository, "--until=all"), "kept")
+
+
+@test("a forgotten replica that is met again after its former master has died has the latest state", seconds=120)
+def _() -> None:
+    with Cluster(3, **archiving(repository := Repository())) as cluster:
+        old, *others = cluster.nodes
+        forgotten = add_replica(cluster, old, cluster_node_timeout=3000, **archiving(repository))
+        repository.backup(old)
+        node_id = cluster.id_of(forgotten)
+        forgotten.stop()
+        for node in old, *others:
+            must(node, "CLUSTER", "FORGET", node_id)
+        must(forgotten.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
+        archived(forgotten)
+        archived(old)
+        old.kill()
+        for node in others:
+            wait_until(lambda: cluster.info(node)["cluster_state"] == "fail", 30, "the master has failed")
+        for node in others:
+            must(node, "CLUSTER", "MEET", "127.0.0.1", forgotten.port)
+        wait_until(lambda: ask(forgotten, "SET", "{b}kept", 1) == "OK", 30, "it serves")
+        for node in others:
+            wait_until(lambda: cluster.info(node)["cluster_state"] == "ok", 30, "the cluster is up")
+        archived(forgotten, *others)
+        equal(keys(repository, "--until=all"), "{b}kept")
