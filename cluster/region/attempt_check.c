@@ -391,8 +391,9 @@ enum attempt_verdict attempt_check(struct cluster *c, struct attempt *a)
         members_are_no_clones, standby_has_majority,  earlier_attempts_are_harmless, every_slot_has_a_copy,      NULL,
     };
     static attempt_rule *const switchover[] = {
-        every_node_has_a_region, all_writers_take_part, nobody_objects,      standby_has_majority, earlier_attempts_are_harmless,
-        standby_knows_itself,    standby_has_caught_up, standby_could_serve, NULL,
+        every_node_has_a_region, all_writers_take_part,         nobody_objects,
+        standby_has_majority,    earlier_attempts_are_harmless, standby_knows_itself,
+        standby_has_caught_up,   standby_could_serve,           NULL,
     };
     enum attempt_verdict verdict = ATTEMPT_GO;
 

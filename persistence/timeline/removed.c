@@ -5,7 +5,6 @@
  */
 #include "persistence/timeline/removed.h"
 
-#include "persistence/timeline/generations.h"
 #include "persistence/timeline/peers.h"
 
 /* The change by which a run owns a slot at a time; NULL if it does not. */
@@ -58,8 +57,7 @@ static bool is_rival(const struct catalog *c, const struct catalog_run *rival, c
         return false;
     if (catalog_root(c, rival->history) != catalog_root(c, r->history)) /* another shard, or one that was restored in its place */
         return false;
-    return peers_knew(r, rival->notes.node) && !peers_knew(rival, r->notes.node) && has_kept_slots(rival, r) &&
-           !has_returned(c, rival, r);
+    return peers_knew(r, rival->notes.node) && !peers_knew(rival, r->notes.node) && has_kept_slots(rival, r) && !has_returned(c, rival, r);
 }
 
 static enum err note_rival(const struct catalog *c, const struct catalog_run *rival, struct catalog_run *r)
@@ -76,30 +74,6 @@ static enum err note_rival(const struct catalog *c, const struct catalog_run *ri
     if (r->removed_ms == 0 || written_ms < r->removed_ms)
         r->removed_ms = written_ms;
     return e == ERR_IO ? e : OK; /* damage spoils only the restores that need the segment */
-}
-
-static uint64_t highest_epoch(const struct catalog_run *r, msec_t time_ms)
-{
-    uint64_t epoch = 0;
-
-    for (size_t i = 0; r != NULL && i < r->notes.changes.count && r->notes.changes.all[i].time_ms <= time_ms; i++)
-        epoch = r->notes.changes.all[i].epoch > epoch ? r->notes.changes.all[i].epoch : epoch;
-    return epoch;
-}
-
-bool removed_is_outbid(const struct catalog *c, size_t successor, msec_t time_ms)
-{
-    const struct catalog_history *h = &c->histories[successor];
-    const uint64_t taken = highest_epoch(h->last_run, time_ms);
-    uint64_t bid;
-
-    if (taken == 0 || h->parent == CATALOG_NONE || (bid = highest_epoch(c->histories[h->parent].last_run, time_ms)) <= taken)
-        return false;
-    for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++)
-        if (catalog_descends(c, r->history, successor, &(lsn_t){0}) &&
-            (highest_epoch(r, time_ms) >= bid || generations_differ(&c->histories[h->parent], &c->histories[r->history])))
-            return false;
-    return c->histories[h->parent].last_run->run.reached_ms > h->started_ms;
 }
 
 enum err removed_find(struct catalog *c)

@@ -12,7 +12,4 @@
 /* Sets `removed_ms` of such runs. The owners have been assigned. Fails if the repository cannot be read. */
 enum err removed_find(struct catalog *c) WARN_UNUSED;
 
-/* Whether the master that this history replaced had taken its slots back by that time, with a higher epoch. */
-bool removed_is_outbid(const struct catalog *c, size_t successor, msec_t time_ms);
-
 #endif

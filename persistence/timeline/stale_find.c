@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
-#include "persistence/timeline/removed.h"
+#include "persistence/timeline/outbid.h"
 
 #include <stdlib.h>
 
@@ -89,7 +89,7 @@ static msec_t replaced_at(const struct catalog *c, const struct line *lines, con
 
     for (size_t i = lines[b->histories[node]].first_child; i != CATALOG_NONE; i = lines[i].next_sibling)
         if (lines[i].began_ms != 0 && lines[i].began_ms < time_ms && !generations_outlives(c, b->owner, time_ms, lines[i].seen_ms) &&
-            !includes(c, b, i) && !removed_is_outbid(c, i, time_ms) && !has_shard_agreed_after(c, b, node, lines[i].seen_ms))
+            !includes(c, b, i) && !outbid_by_predecessor(c, i, time_ms) && !has_shard_agreed_after(c, b, node, lines[i].seen_ms))
             return lines[i].began_ms;
     return 0;
 }

@@ -153,8 +153,9 @@ static enum err refuse_plan(const struct takeover *t, struct slice plan)
 
     if (!t->is_removed || strstr(err_text(), " is reachable: ") == NULL)
         return e;
-    return err_set(ERR_INVALID, "these nodes still hear the region that has removed them, so nothing was changed. To make them a separate "
-                                "%s, block the traffic between the two regions first",
+    return err_set(ERR_INVALID,
+                   "these nodes still hear the region that has removed them, so nothing was changed. To make them a separate "
+                   "%s, block the traffic between the two regions first",
                    t->is_group ? "group" : "cluster");
 }
 
