@@ -77,6 +77,20 @@ static bool is_complete(struct draft *d, struct draft_node *n)
     return safety_is_ready(d, n);
 }
 
+/* Whether n is its shard's only copy in a second zone or on a second machine, until a node that is placed there has taken its place. */
+static bool awaits_successor(const struct draft *d, const struct draft_node *n)
+{
+    const size_t home = n->shard->master->domain[d->spread_level];
+    bool is_planned = false;
+
+    for (const struct draft_node *other = n->shard->nodes; other != NULL; other = other->next)
+        if (other != n && other->has_copy && other->domain[d->spread_level] != home)
+            return false;
+    for (const struct draft_node *other = n->shard->placed; other != NULL; other = other->next_placed)
+        is_planned |= other->healthy && other->domain[d->spread_level] != home;
+    return is_planned && n->has_copy && n->domain[d->spread_level] != home && !n->wish->was_emptied;
+}
+
 static bool may_change_shard(struct draft *d, struct draft_node *n)
 {
     if (n->shard == NULL)
@@ -84,7 +98,7 @@ static bool may_change_shard(struct draft *d, struct draft_node *n)
     for (struct draft_node *other = n->shard->placed; other != NULL; other = other->next_placed)
         if (other->shard == n->shard && other->healthy && !safety_is_ready(d, other))
             return false;
-    return copies_without(n) >= d->copies && safety_keeps_quorums(d, n);
+    return copies_without(n) >= d->copies && !awaits_successor(d, n) && safety_keeps_quorums(d, n);
 }
 
 /* Shards with data come before new ones, and the one with the fewest copies is the most urgent. */

@@ -154,6 +154,7 @@ RUNS = [
     Run("a clone of a standby is not promoted after a restart during its probe", "--regions --clones --sync --seed 24"),
     Run("a standby node does not lead by a record that arrives before its activation", "--regions --group --seed 34"),
     Run("the planner removes an empty master that has a replica", "--planner --seed 517542119"),
+    Run("a replica changes its shard only when another node has taken its place in the second zone", "--planner --seed 954196369"),
     Run("a replaced master that votes keeps the promises", "--failover --seeds 7042200..7042219"),
     # A TAKEOVER in the epoch of another node's election, and a planned failover whose master lost the end of its log in a crash.
     *[Run(f"the failovers of seed {seed} keep their promises", f"--failover --seed {seed}") for seed in (7081812, 7113450, 7119887)],
