@@ -35,6 +35,7 @@ struct archiver {
     struct archive_run run;     /* replid "": none */
     uint32_t generation;        /* of the log that it continues */
     struct archive_notes notes; /* of the run */
+    uint64_t slot_term;         /* the slot_record_term that they describe */
     bool notes_saved;
     bool is_in_gap;                          /* a gap has been reported, and no round has succeeded since */
     bool has_news;                           /* for the audit: the run or its notes have changed since the last complete round */

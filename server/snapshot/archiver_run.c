@@ -168,6 +168,20 @@ static bool confirm_removal(struct archiver *a)
     return true;
 }
 
+/*
+ * The node may hand over and be promoted again during one round. A promotion begins its history before it changes the record's term, so
+ * the term is read first.
+ */
+static void follow_slot_term(struct archiver *a, const struct archive_run *run)
+{
+    const uint64_t term = slot_record_term(record_of(a));
+    struct history h;
+
+    wal_history(node_wal(a->node), &h);
+    if (strcmp(h.replid, run->replid) == 0)
+        a->slot_term = term;
+}
+
 enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
 {
     uint32_t interval_s = (uint32_t)config_int(node_config(a->node), "archive-interval");
@@ -178,7 +192,8 @@ enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
     a->notes_saved = a->notes_saved && a->notes.interval_s == interval_s && strcmp(a->notes.group, view.id) == 0;
     memcpy(a->notes.group, view.id, sizeof a->notes.group);
     a->notes.interval_s = interval_s;
-    if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms))
+    follow_slot_term(a, run);
+    if (slot_record_add_to(record_of(a), a->slot_term, &a->notes, run->reached_ms))
         a->notes_saved = false;
     generation_add(a);
     a->has_news |= !a->notes_saved;
@@ -300,6 +315,7 @@ enum err archiver_take_run(struct archiver *a, const struct history *h)
     if (strcmp(a->foreign, h->replid) == 0)
         return refuse_foreign(a, h);
     archiver_notice_history(a, h);
+    a->slot_term = slot_record_term(record_of(a));
     TRY(origin_record(a->node));
     TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
     known = archiver_last_run(runs, count, h->replid, &run);

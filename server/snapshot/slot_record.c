@@ -59,6 +59,7 @@ struct slot_record {
     bool replaceable; /* it has slots, and the cluster has replicas */
     bool unheard;     /* cluster_is_unheard */
     bool replaced;    /* it has become a replica by a failover, or while it was in doubt */
+    uint64_t term;    /* how often the states have begun anew after a failover */
     bool failed_over; /* it has become a replica in its own shard; the states are still those that it had as the master */
     msec_t sure_ms;   /* when it was last known not to have been replaced; 0: not since the start */
     msec_t ticked_ms, stall_ms, catches_up_until_ms;
@@ -119,6 +120,7 @@ static void forget(struct slot_record *r)
     if (r->failed_over) {
         memset(r->base, ARCHIVE_SLOT_NONE, sizeof r->base);
         memset(r->now, ARCHIVE_SLOT_NONE, sizeof r->now);
+        r->term++;
     }
     r->failed_over = false;
 }
@@ -541,7 +543,17 @@ static bool identity_add(const struct slot_record *r, struct archive_notes *note
     return peers || node;
 }
 
-bool slot_record_add_to(struct slot_record *r, struct archive_notes *notes, msec_t known_ms)
+uint64_t slot_record_term(struct slot_record *r)
+{
+    uint64_t term;
+
+    pthread_mutex_lock(&r->lock);
+    term = r->term;
+    pthread_mutex_unlock(&r->lock);
+    return term;
+}
+
+bool slot_record_add_to(struct slot_record *r, uint64_t term, struct archive_notes *notes, msec_t known_ms)
 {
     struct archive_changes *c = &notes->changes;
     struct archive_change when;
@@ -554,6 +566,10 @@ bool slot_record_add_to(struct slot_record *r, struct archive_notes *notes, msec
     for (size_t i = 0; i < c->count; i++)
         archive_change_apply(&c->all[i], noted);
     pthread_mutex_lock(&r->lock);
+    if (term != r->term) {
+        pthread_mutex_unlock(&r->lock);
+        return false;
+    }
     when = r->base_change;
     when.from_ms = known_ms < when.time_ms ? known_ms : when.time_ms;
     for (unsigned slot = 0; slot < SLOTS; slot++)

@@ -85,11 +85,15 @@ bool slot_record_shard_agreed(struct slot_record *r, msec_t *agreed_ms);
 /* Whether a slot is open, or something has changed since the last call of slot_record_add_to or slot_record_forget. */
 bool slot_record_has_news(struct slot_record *r);
 
+/* It changes when the record forgets the slots that the node had before a failover, at the latest when the node is promoted again. */
+uint64_t slot_record_term(struct slot_record *r);
+
 /*
  * Brings the notes up to date; false if they already were. They are known to be complete until known_ms. If saving them fails, the caller
- * reads them again, and the next call adds the same changes; after a successful save it calls slot_record_saved.
+ * reads them again, and the next call adds the same changes; after a successful save it calls slot_record_saved. The notes of
+ * an earlier term stay as they are.
  */
-bool slot_record_add_to(struct slot_record *r, struct archive_notes *notes, msec_t known_ms);
+bool slot_record_add_to(struct slot_record *r, uint64_t term, struct archive_notes *notes, msec_t known_ms);
 void slot_record_saved(struct slot_record *r);
 
 /* Nothing is being archived: keeps only the present state. */

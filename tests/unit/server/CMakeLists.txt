@@ -32,5 +32,6 @@ unit_test(files SOURCES test_files.c ${CMAKE_SOURCE_DIR}/server/files.c USES ser
 unit_test(proxy SOURCES test_proxy.c ${CMAKE_SOURCE_DIR}/server/proxy/pump.c ${CMAKE_SOURCE_DIR}/server/proxy/introduction.c
     ${CMAKE_SOURCE_DIR}/server/proxy/pump_batch.c ${CMAKE_SOURCE_DIR}/server/net/ring.c USES base_net)
 unit_test(map_board SOURCES test_map_board.c ${CMAKE_SOURCE_DIR}/server/cluster/map_board.c USES cluster)
+unit_test(slot_record SOURCES test_slot_record.c ${CMAKE_SOURCE_DIR}/server/snapshot/slot_record.c USES cluster persistence)
 unit_test(http_text SOURCES test_http_text.c ${CMAKE_SOURCE_DIR}/server/http/fields.c USES base)
 unit_test(ring SOURCES test_ring.c ${CMAKE_SOURCE_DIR}/server/net/ring.c USES base)
