@@ -1,13 +1,17 @@
 """A replica takes over and archives for a moment. Its former master then goes on, and has never been a replica in between."""
+import time
+
 from harness.cluster import Cluster
 from harness.in_sync import ask
 from harness.moving_replicas import add_replica
 from harness.replicas import wait_linked
 from harness.restore_verdicts import keys
 from harness.restoring import content
-from harness.runner import equal, test
+from harness.runner import equal, test, true
 from harness.server import Server, must, wait_until
 from harness.snapshots import Repository, archived, archiving
+
+OVERDUE_S = 17  # after that time, the tool looks for a master whose archive has stopped
 
 
 def replace_for_a_moment(cluster: Cluster, repository: Repository) -> Server:
@@ -27,7 +31,7 @@ def replace_for_a_moment(cluster: Cluster, repository: Repository) -> Server:
     old.stop()
     must(brief, "CLUSTER", "FAILOVER", "TAKEOVER")
     archived(brief)
-    brief.stop()
+    brief.kill()
     return old
 
 
@@ -50,6 +54,8 @@ def _() -> None:
         archived(old)
         must(old, "CLUSTER", "BUMPEPOCH")
         check_latest(cluster, repository, old)
+        time.sleep(OVERDUE_S)
+        true("warning" not in (text := repository.run("verify")), text)
 
 
 @test("a master's higher epoch reaches the archive although it was raised before a restart", seconds=120)

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/timestamp.h"
+#include "persistence/timeline/outbid.h"
 #include "persistence/frame.h"
 #include "persistence/restored.h"
 #include "tools/snapshot/client/group_info.h"
@@ -63,6 +64,8 @@ static void silences_find(struct search *s)
         if (h->owner != s->owner || !catalog_ends_in_service(h) || recent_round_of(h) != 0 || has_archived_successor(c, i))
             continue;
         if (catalog_is_end(c, i) && (h->last_run->notes.stepped_down || h->last_run->replaced)) /* the verdict knows that already */
+            continue;
+        if (outbid_by_predecessor(c, i, INT64_MAX))
             continue;
         ALLOC_GROW_BY_COUNT(s->silences, s->count);
         s->silences[s->count++] = (struct silence){.history = i};
