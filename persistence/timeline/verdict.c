@@ -94,25 +94,38 @@ static bool is_successor(const struct judge *j, size_t history, const struct cat
     return history == b->histories[node] || h->last_run->notes.node[0] == '\0' || h->last_run->notes.changes.count > 0;
 }
 
-/* The last master that had started by then; if its archive ends too early, the next one, which has archived the rest. */
+/* The first master that started after that time, and that continues `former` unless that is CATALOG_NONE. */
+static size_t master_after(const struct judge *j, const struct catalog_backup *b, size_t node, size_t former, msec_t time_ms)
+{
+    const struct catalog_history *all = j->catalog->histories;
+    size_t next = CATALOG_NONE;
+    lsn_t end;
+
+    for (size_t i = 0; i < j->catalog->history_count; i++)
+        if (i != former && all[i].started_ms > time_ms && is_successor(j, i, b, node, time_ms) &&
+            (former == CATALOG_NONE || catalog_descends(j->catalog, i, former, &end)) &&
+            (next == CATALOG_NONE || all[i].started_ms < all[next].started_ms))
+            next = i;
+    return next;
+}
+
+/*
+ * The last master that had started by then. If its archive ends too early, it is the first successor that has archived the rest. One that
+ * has stopped before its first commit has archived nothing.
+ */
 static size_t master_at(const struct judge *j, const struct catalog_backup *b, size_t node, msec_t time_ms)
 {
     const struct catalog_history *all = j->catalog->histories;
-    size_t last = CATALOG_NONE, next = CATALOG_NONE;
-    lsn_t end;
+    size_t last = CATALOG_NONE, next;
 
     for (size_t i = 0; i < j->catalog->history_count; i++)
         if (all[i].started_ms <= time_ms && is_successor(j, i, b, node, time_ms) &&
             (last == CATALOG_NONE || all[i].started_ms > all[last].started_ms))
             last = i;
-    if (last != CATALOG_NONE && all[last].last_run->run.reached_ms >= time_ms)
-        return last;
-    for (size_t i = 0; i < j->catalog->history_count; i++)
-        if (all[i].started_ms > time_ms && is_successor(j, i, b, node, time_ms) &&
-            (last == CATALOG_NONE || catalog_descends(j->catalog, i, last, &end)) &&
-            (next == CATALOG_NONE || all[i].started_ms < all[next].started_ms))
-            next = i;
-    return next != CATALOG_NONE ? next : last;
+    while ((last == CATALOG_NONE || all[last].last_run->run.reached_ms < time_ms) &&
+           (next = master_after(j, b, node, last, time_ms)) != CATALOG_NONE)
+        last = next;
+    return last;
 }
 
 /* Adds a lack if `history` took over after the moment, and may not have received all writes until then. */

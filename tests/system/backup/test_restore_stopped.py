@@ -12,7 +12,7 @@ from harness.moving_replicas import add_replica
 from harness.restore_verdicts import keys
 from harness.runner import equal, test
 from harness.server import Server, must, wait_until
-from harness.snapshots import Repository, archiving
+from harness.snapshots import Repository, archived, archiving
 
 DELAYS_MS = (2, 3, 5, 8, 12, 18)  # a handover takes about that long, so some replicas win their election while they are stopping
 
@@ -35,6 +35,8 @@ def stop_together(repository: Repository, nodes: Sequence[Server], settle: Calla
         equal(keys(repository, "--until=all").split(), [str(i + 1) for i in range(count)], f"after a delay of {delay_ms} ms")
         for node in nodes:
             node.start()
+    archived(settle())
+    equal([line for line in repository.run("list").splitlines() if line.startswith("  gap")], [], "once the nodes run again")
 
 
 def stop_shard_together(synchronous: bool) -> None:
