@@ -90,8 +90,8 @@ uint64_t slot_record_term(struct slot_record *r);
 
 /*
  * Brings the notes up to date; false if they already were. They are known to be complete until known_ms. If saving them fails, the caller
- * reads them again, and the next call adds the same changes; after a successful save it calls slot_record_saved. The notes of
- * an earlier term stay as they are.
+ * reads them again, and the next call adds the same changes; after a successful save it calls slot_record_saved. The notes of an
+ * earlier term stay as they are.
  */
 bool slot_record_add_to(struct slot_record *r, uint64_t term, struct archive_notes *notes, msec_t known_ms);
 void slot_record_saved(struct slot_record *r);
