@@ -59,7 +59,13 @@ struct catalog_run {
     msec_t *moved_ms;                  /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
     msec_t moves_from_ms, moves_to_ms; /* outside this time, its shard had the slots with which the notes begin */
     msec_t removed_ms;                 /* from then on, the cluster has gone on without its master (removed.h); 0: never */
+    msec_t returned_ms;                /* from then on, that master has had its slots nevertheless; 0: never */
 };
+
+static inline bool catalog_is_removed_at(const struct catalog_run *r, msec_t time_ms)
+{
+    return r->removed_ms != 0 && time_ms >= r->removed_ms && (r->returned_ms == 0 || time_ms < r->returned_ms);
+}
 
 struct catalog_backup {
     char name[MANIFEST_NAME_MAX];

@@ -279,7 +279,7 @@ bool catalog_ends_in_service(const struct catalog_history *h)
 {
     const struct catalog_run *r = h->last_run;
 
-    return r != NULL && h->superseded_ms == 0 && r->removed_ms == 0 &&
+    return r != NULL && h->superseded_ms == 0 && !catalog_is_removed_at(r, INT64_MAX) &&
            (r->notes.changes.count > 0 ? peers_time(r) == r->run.reached_ms : r->notes.node[0] == '\0');
 }
 

@@ -150,7 +150,7 @@ static bool succeeds(const struct claims *c, const struct claim *later, const st
 
 static bool is_removed(const struct claims *c, const struct catalog_run *r)
 {
-    return r->removed_ms != 0 && c->time_ms >= r->removed_ms;
+    return catalog_is_removed_at(r, c->time_ms);
 }
 
 static bool beats(const struct claims *c, const struct claim *a, const struct claim *b)

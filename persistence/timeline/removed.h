@@ -9,7 +9,7 @@
 
 #include "persistence/timeline/catalog.h"
 
-/* Sets `removed_ms` of such runs. The owners have been assigned. Fails if the repository cannot be read. */
+/* Sets `removed_ms` and `returned_ms` of such runs. The owners have been assigned. Fails if the repository cannot be read. */
 enum err removed_find(struct catalog *c) WARN_UNUSED;
 
 #endif

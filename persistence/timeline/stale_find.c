@@ -29,7 +29,7 @@ static void extend_lines(const struct catalog *c, size_t history, struct line *l
     const struct catalog_history *young = &c->histories[history];
     const msec_t began_ms = catalog_began_ms(young);
 
-    if (began_ms == 0 || (young->last_run != NULL && young->last_run->removed_ms != 0))
+    if (began_ms == 0 || (young->last_run != NULL && catalog_is_removed_at(young->last_run, INT64_MAX)))
         return;
     for (size_t i = history; c->histories[i].parent != CATALOG_NONE && !has_left_shard(&c->histories[i]); i = c->histories[i].parent) {
         if (c->histories[c->histories[i].parent].owner != young->owner)

@@ -6,7 +6,7 @@ from harness.in_sync import ask
 from harness.moving_replicas import add_replica
 from harness.replicas import wait_linked
 from harness.restore_verdicts import keys
-from harness.restoring import content
+from harness.restoring import content, now
 from harness.runner import equal, test, true
 from harness.server import Server, must, wait_until
 from harness.snapshots import Repository, archived, archiving
@@ -103,13 +103,14 @@ def _() -> None:
             must(sender, "CLUSTER", "MEET", "127.0.0.1", receiver.port)
             wait_until(lambda: old.log_tail(100).count("Refusing to meet") >= count, 30, "the master refuses")
         must(old, "SET", "lost", 1)
+        before = now()
         archived(old.restart())  # it no longer remembers the CLUSTER FORGET
         must(old, "CLUSTER", "MEET", "127.0.0.1", forgotten.port)
         wait_linked(old)
         must(forgotten, "SET", "kept", 1)
         archived(forgotten)
         old.stop()
-        equal(keys(repository, "--until=all"), "kept")
+        equal([keys(repository, f"--until={moment}") for moment in (before, "all")], ["lost", "kept"])
 
 
 @test("a forgotten replica that is met again after its former master has died has the latest state", seconds=120)
@@ -124,6 +125,8 @@ def _() -> None:
             must(node, "CLUSTER", "FORGET", node_id)
         must(forgotten.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
         archived(forgotten)
+        must(old, "SET", "{b}lost", 1)
+        before = now()
         archived(old)
         old.kill()
         for node in others:
@@ -134,4 +137,4 @@ def _() -> None:
         for node in others:
             wait_until(lambda: cluster.info(node)["cluster_state"] == "ok", 30, "the cluster is up")
         archived(forgotten, *others)
-        equal(keys(repository, "--until=all"), "{b}kept")
+        equal([keys(repository, f"--until={moment}") for moment in (before, "all")], ["{b}lost", "{b}kept"])
