@@ -1,5 +1,5 @@
 /*
- * outbid.h - finds a brief successor whose predecessor has gone on with its own history and a higher epoch.
+ * outbid.h - finds a brief successor whose predecessor has gone on with its own history and a new epoch.
  */
 #ifndef CAIRN_PERSISTENCE_TIMELINE_OUTBID_H
 #define CAIRN_PERSISTENCE_TIMELINE_OUTBID_H

@@ -15,20 +15,22 @@ OVERDUE_S = 17  # after that time, the tool looks for a master whose archive has
 
 
 def replace_for_a_moment(cluster: Cluster, repository: Repository) -> Server:
-    """Returns the old master. It is stopped, and can outbid its successor with CLUSTER BUMPEPOCH."""
+    """Returns the old master, which is stopped. CLUSTER BUMPEPOCH gives it a higher epoch, or with a third node the same one."""
     old: Server = cluster.nodes[0]
     brief: Server = cluster.nodes[1]
     for epoch, node in enumerate(cluster.nodes, 1):
         must(node, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
     must(old, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-    must(brief, "CLUSTER", "MEET", "127.0.0.1", old.port)
+    for node in cluster.nodes[1:]:
+        must(node, "CLUSTER", "MEET", "127.0.0.1", old.port)
     with brief.connect() as c:
         wait_until(lambda: c.command("CLUSTER", "REPLICATE", cluster.id_of(old))[0] == "+", 30, "the replica knows its master")
     wait_linked(brief)
     cluster.wait_ok()
     repository.backup(old)
     must(old, "SET", "a", 1)
-    old.stop()
+    for node in old, *cluster.nodes[2:]:
+        node.stop()
     must(brief, "CLUSTER", "FAILOVER", "TAKEOVER")
     archived(brief)
     brief.kill()
@@ -56,6 +58,14 @@ def _() -> None:
         check_latest(cluster, repository, old)
         time.sleep(OVERDUE_S)
         true("warning" not in (text := repository.run("verify")), text)
+
+
+@test("a master that goes on with the same epoch as its dead successor has the latest state", seconds=120)
+def _() -> None:
+    with Cluster(3, create=False, **archiving(repository := Repository())) as cluster:
+        old = replace_for_a_moment(cluster, repository)
+        equal(ask(old.start(), "CLUSTER", "BUMPEPOCH"), "BUMPED 4")
+        check_latest(cluster, repository, old)
 
 
 @test("a master's higher epoch reaches the archive although it was raised before a restart", seconds=120)
