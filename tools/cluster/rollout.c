@@ -145,6 +145,17 @@ static enum err call_all(const struct rollout *r, const struct rollout_step *ste
     return e;
 }
 
+/* A node that has been removed itself may know of the seed's removal too, and is on the seed's side. */
+static bool has_removed(const struct census_node *n, struct slice status, const struct census_node *seed)
+{
+    const struct slice removed = info_text_field(status, "removed_nodes");
+
+    if (info_text_lists(removed, seed->row.id))
+        return !info_text_lists(removed, n->row.id);
+    return strcmp(n->row.region, seed->row.region) != 0 && info_text_is(status, "role", "active") &&
+           info_text_is(status, "removed_standby", "1");
+}
+
 /* A removed node still lists its former cluster or group, which the operator does not mean by naming it. */
 static enum err require_seed_is_member(const struct rollout *r)
 {
@@ -159,16 +170,12 @@ static enum err require_seed_is_member(const struct rollout *r)
     }
     r->session->admin.call(r->session->admin.context, calls, all->count);
     for (size_t i = 0; i < all->count; i++) {
-        const struct slice status = buf_slice(&net_call_reply(&calls[i], 0)->text);
-        const bool is_other_region = strcmp(all->nodes[i].node->row.region, seed->row.region) != 0;
-
         if (e == OK && calls[i].error != OK)
             e = net_call_result(&calls[i]);
-        else if (e == OK && (is_other_region || r->arguments->region == NULL) &&
-                 (info_text_lists(info_text_field(status, "removed_nodes"), seed->row.id) ||
-                  (is_other_region && info_text_is(status, "role", "active") && info_text_is(status, "removed_standby", "1"))))
-            e = err_set(ERR_INVALID, "%s has removed %s: name one of its members to change it%s", NET_ENDPOINT_TEXT(&calls[i].to),
-                        NET_ENDPOINT_TEXT(&seed->endpoint), is_other_region ? ", or choose the removed region with --region" : "");
+        else if (e == OK && has_removed(all->nodes[i].node, buf_slice(&net_call_reply(&calls[i], 0)->text), seed))
+            e = err_set(ERR_INVALID, "%s has removed %s: name one of its members to change it. To change only removed nodes, %s",
+                        NET_ENDPOINT_TEXT(&calls[i].to), NET_ENDPOINT_TEXT(&seed->endpoint),
+                        r->arguments->region == NULL && seed->row.region[0] != '\0' ? "try --region" : "use redis-cli");
         net_call_fini(&calls[i]);
     }
     free(calls);

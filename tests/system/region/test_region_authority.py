@@ -115,6 +115,12 @@ def change_through_removed_node(r: Regions) -> None:
 def change_cluster_through_removed_node() -> None:
     with RegionCluster(shards=1) as r:
         change_through_removed_node(r)
+        east, removed = r.nodes
+        r.start([new := r.new_node("west")])
+        tool("add", east.address, new.address, "--force")
+        tool("switchover", east.address, "--to", "west", "--yes")
+        wait_until(lambda: new.id in ask(removed, "CLUSTER", "NODES"), 30, "the removed node has heard of the new master")
+        true("has removed" in (text := tool("config", removed.address, "set", "timeout", 9, "--region", "west", status=1)), text)
 
 
 @test("config, acl and secret do not change a group through a node that it has removed")
