@@ -91,6 +91,8 @@ def met_again() -> None:
         r.kill(r.west)
         tool("remove", r.east[0].address, "--region", "west")
         r.start(r.west)
+        time.sleep(3)  # the answers of the east name all of them as forgotten
+        true("on 3 nodes" in (text := tool("config", r.west[0].address, "set", "timeout", 777, "--region", "west", "--no-save")), text)
         for node in r.west:
             must(node, "CLUSTER", "MEET", r.east[0].host, r.east[0].port)
             wait_until(lambda: node.id in ask(r.east[0], "INFO", "standby"), 60, "it is a member again")
