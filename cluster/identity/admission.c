@@ -256,7 +256,7 @@ static void meet_again(struct cluster *c, const struct link *l, const struct cod
         handshake_with_sender(c, l, h);
 }
 
-/* Rule 14. Returns a working master that would lose slots to the sender, or NULL. Regions have their own rules for a later generation. */
+/* Rule 14. Returns a master that would lose slots to the sender, or NULL. Regions have their own rules for a later generation. */
 static const struct node *victim_of(const struct cluster *c, const struct codec_header *h)
 {
     if (cluster_is_group(c) || h->master[0] != '\0' || !region_generations_match(h->generation, c->generation))
@@ -264,20 +264,30 @@ static const struct node *victim_of(const struct cluster *c, const struct codec_
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         const struct node *owner = c->owner[slot];
 
-        if (bit_get(h->slots, slot) && owner != NULL && owner->config_epoch < h->config_epoch && !node_is(owner, NODE_PFAIL | NODE_FAIL))
+        if (bit_get(h->slots, slot) && owner != NULL && owner->config_epoch < h->config_epoch)
             return owner;
     }
     return NULL;
 }
 
-static bool refuses_usurper(struct cluster *c, const struct codec_header *h)
+static bool has_working_node(const struct cluster *c, const struct node *master)
+{
+    for (size_t i = 0; i < c->node_count; i++)
+        if ((c->nodes[i] == master || node_is_active_replica(c->nodes[i], master)) && !node_is(c->nodes[i], NODE_PFAIL | NODE_FAIL))
+            return true;
+    return false;
+}
+
+/* is_invited: this node has sent the MEET. The others ignore the sender while they remember its removal, so two masters could serve. */
+static bool refuses_usurper(struct cluster *c, const struct codec_header *h, bool is_invited)
 {
     const struct node *victim = node_find(c, h->sender) == NULL ? victim_of(c, h) : NULL;
 
-    if (victim != NULL)
-        action_log(c, LOG_WARNING, "Refusing to meet the unknown node %s with port %u, because it would take slots from the master %s",
-                   h->sender, h->port, victim->id);
-    return victim != NULL;
+    if (victim == NULL || (is_invited && !(handshake_forgotten(c, h->sender) && has_working_node(c, victim))))
+        return false;
+    action_log(c, LOG_WARNING, "Refusing to meet the unknown node %s with port %u, because it would take slots from the master %s",
+               h->sender, h->port, victim->id);
+    return true;
 }
 
 bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
@@ -289,9 +299,9 @@ bool admission_takes_stranger(struct cluster *c, struct link *l, const struct co
         return false;
     if (link_is_inbound(l)) {
         meet_again(c, l, h, note);
-        return h->type == CODEC_MEET && refuses_usurper(c, h);
+        return h->type == CODEC_MEET && refuses_usurper(c, h, false);
     }
-    if (node_is(met, NODE_HANDSHAKE) && handshake_forgotten(c, h->sender) && refuses_usurper(c, h)) { /* the others would ignore it */
+    if (node_is(met, NODE_HANDSHAKE) && refuses_usurper(c, h, true)) {
         handshake_remove_node(c, met);
         return true;
     }

@@ -141,6 +141,8 @@ def _() -> None:
         old.kill()
         for node in others:
             wait_until(lambda: cluster.info(node)["cluster_state"] == "fail", 30, "the master has failed")
+        must(forgotten, "CLUSTER", "MEET", "127.0.0.1", others[0].port)
+        wait_until(lambda: "Refusing to meet" in others[0].log_tail(100), 30, "its own MEET is refused")
         for node in others:
             must(node, "CLUSTER", "MEET", "127.0.0.1", forgotten.port)
         wait_until(lambda: ask(forgotten, "SET", "{b}kept", 1) == "OK", 30, "it serves")
