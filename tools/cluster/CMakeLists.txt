@@ -11,6 +11,7 @@ add_executable(cairn-cluster
     move.c
     regions.c
     rehearse.c
+    removed_seed.c
     reshape.c
     restart.c
     restart_record.c

@@ -41,7 +41,7 @@ static const char *printable(struct slice text, char out[TEXT_SIZE])
 
 /* ---- For other commands ---- */
 
-static bool first_has_role(struct session *s, const char *roles)
+bool regions_first_has_role(struct session *s, const char *roles)
 {
     struct answer info = {0};
     const bool has = ADMIN_ASK(&s->admin, &s->first, &info, "INFO", "region") == OK &&
@@ -53,7 +53,7 @@ static bool first_has_role(struct session *s, const char *roles)
 
 enum err regions_require_active(struct session *s)
 {
-    if (first_has_role(s, "standby"))
+    if (regions_first_has_role(s, "standby"))
         return err_set(ERR_INVALID, "%s is in the standby region: name a node of the active one", NET_ENDPOINT_TEXT(&s->first));
     return OK;
 }
@@ -64,7 +64,7 @@ enum err regions_print_status(struct session *s)
     struct census *c;
     enum err e;
 
-    if (!first_has_role(s, "active,standby"))
+    if (!regions_first_has_role(s, "active,standby"))
         return OK;
     TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1}, &c));
     findings_print_standby(c, &text);

@@ -1,10 +1,13 @@
 /*
- * regions.h - what other commands need to know about regions. The first two functions do nothing for a user who may not run INFO.
+ * regions.h - what other commands need to know about regions. They see none if the user may not run INFO.
  */
 #ifndef CAIRN_TOOLS_CLUSTER_REGIONS_H
 #define CAIRN_TOOLS_CLUSTER_REGIONS_H
 
 #include "tools/cluster/session.h"
+
+/* Whether the first node's region_role is in this list, which has commas between its items. */
+bool regions_first_has_role(struct session *s, const char *roles);
 
 /* Prints the standby of each shard, if there is a standby region. */
 enum err regions_print_status(struct session *s) WARN_UNUSED;

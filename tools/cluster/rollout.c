@@ -7,6 +7,7 @@
 #include "base/bom.h"
 #include "cluster/admin/info_text.h"
 #include "tools/cluster/commands.h"
+#include "tools/cluster/removed_seed.h"
 #include "tools/cluster/user_access.h"
 
 #include <errno.h>
@@ -145,43 +146,6 @@ static enum err call_all(const struct rollout *r, const struct rollout_step *ste
     return e;
 }
 
-/* A node that has been removed itself may know of the seed's removal too, and is on the seed's side. */
-static bool has_removed(const struct census_node *n, struct slice status, const struct census_node *seed)
-{
-    const struct slice removed = info_text_field(status, "removed_nodes");
-
-    if (info_text_lists(removed, seed->row.id))
-        return !info_text_lists(removed, n->row.id);
-    return strcmp(n->row.region, seed->row.region) != 0 && info_text_is(status, "role", "active") &&
-           info_text_is(status, "removed_standby", "1");
-}
-
-/* A removed node still lists its former cluster or group, which the operator does not mean by naming it. */
-static enum err require_seed_is_member(const struct rollout *r)
-{
-    const struct settings *all = &r->settings;
-    const struct census_node *seed = &all->census->nodes[all->census->seed];
-    struct net_call *calls = xcalloc(all->count, sizeof *calls);
-    enum err e = OK;
-
-    for (size_t i = 0; i < all->count; i++) {
-        calls[i].to = all->nodes[i].node->endpoint;
-        NET_CALL_ADD(&calls[i], "CLUSTER", "REGION", "STATUS"); /* older versions and plain clusters refuse it, and have no such list */
-    }
-    r->session->admin.call(r->session->admin.context, calls, all->count);
-    for (size_t i = 0; i < all->count; i++) {
-        if (e == OK && calls[i].error != OK)
-            e = net_call_result(&calls[i]);
-        else if (e == OK && has_removed(all->nodes[i].node, buf_slice(&net_call_reply(&calls[i], 0)->text), seed))
-            e = err_set(ERR_INVALID, "%s has removed %s: name one of its members to change it. To change only removed nodes, %s",
-                        NET_ENDPOINT_TEXT(&calls[i].to), NET_ENDPOINT_TEXT(&seed->endpoint),
-                        r->arguments->region == NULL && seed->row.region[0] != '\0' ? "try --region" : "use redis-cli");
-        net_call_fini(&calls[i]);
-    }
-    free(calls);
-    return e;
-}
-
 enum err rollout_prepare(struct rollout *r)
 {
     const struct settings *all = &r->settings;
@@ -192,8 +156,7 @@ enum err rollout_prepare(struct rollout *r)
     if (!settings_are_complete(all))
         return err_set(ERR_IO, "every node must take part: bring the missing nodes back, or replace or remove them%s",
                        has_standby && r->arguments->region == NULL ? "; --region changes only one region" : "");
-    if (all->census->kind == CENSUS_GROUP || all->census->active_region[0] != '\0')
-        TRY(require_seed_is_member(r));
+    TRY(removed_seed_refuse(r->session, all->census, r->arguments->region));
     if (all->wanted < all->census->count && (r->changes[SETTING_USER] || r->changes_logins))
         session_complain("warning: repeat this for the other region, because the regions log in to each other and serve the same users");
     if (all->census->kind == CENSUS_SINGLE && (info_text_number(info, "connected_slaves") > 0 || !info_text_is(info, "role", "master")))

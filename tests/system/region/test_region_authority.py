@@ -107,13 +107,14 @@ def change_through_removed_node(r: Regions) -> None:
     r.kill(r.west)
     tool("remove", r.east[0].address, "--region", "west")
     r.start(r.west)
-    for words in ("config", "set", "timeout", 777), ("acl", "setuser", "stray"), ("secret", "generate"):
-        true("has removed" in (text := tool(words[0], r.west[0].address, *words[1:], "--no-save", status=1)), text)
+    for command, *words in (("config", "set", "timeout", "777"), ("acl", "setuser", "stray"), ("secret", "generate"),
+                            ("remove", "--region", "west"), ("switchover", "--to", "west", "--yes"), ("restart", "--command", "true")):
+        true("has removed" in (text := tool(command, r.west[0].address, *words, status=1)), text)
     tool("config", r.west[0].address, "set", "timeout", 777, "--region", "west", "--no-save")
     equal(["777" in ask(node, "CONFIG", "GET", "timeout") for node in (r.east[0], r.west[0])], [False, True])
 
 
-@test("config, acl and secret do not change a cluster through a node that it has removed")
+@test("the tool does not change a cluster through a node that it has removed")
 def change_cluster_through_removed_node() -> None:
     with RegionCluster(shards=1) as r:
         change_through_removed_node(r)
@@ -125,7 +126,7 @@ def change_cluster_through_removed_node() -> None:
         true("has removed" in (text := tool("config", removed.address, "set", "timeout", 9, "--region", "west", status=1)), text)
 
 
-@test("config, acl and secret do not change a group through a node that it has removed")
+@test("the tool does not change a group through a node that it has removed")
 def change_group_through_removed_node() -> None:
     with RegionGroup() as r:
         change_through_removed_node(r)
