@@ -256,15 +256,26 @@ static void meet_again(struct cluster *c, const struct link *l, const struct cod
         handshake_with_sender(c, l, h);
 }
 
+/* The resolution of a collision may give the sender the greatest epoch. New nodes all have epoch 0. */
+static bool has_epoch_of_member(const struct cluster *c, const struct codec_header *h)
+{
+    for (size_t i = 0; i < c->node_count && h->config_epoch != 0; i++)
+        if (node_is_master(c->nodes[i]) && c->nodes[i]->config_epoch == h->config_epoch)
+            return true;
+    return false;
+}
+
 /* Rule 14. Returns a master that would lose slots to the sender, or NULL. Regions have their own rules for a later generation. */
 static const struct node *victim_of(const struct cluster *c, const struct codec_header *h)
 {
+    const bool collides = has_epoch_of_member(c, h);
+
     if (cluster_is_group(c) || h->master[0] != '\0' || !region_generations_match(h->generation, c->generation))
         return NULL;
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         const struct node *owner = c->owner[slot];
 
-        if (bit_get(h->slots, slot) && owner != NULL && owner->config_epoch < h->config_epoch)
+        if (bit_get(h->slots, slot) && owner != NULL && (collides || owner->config_epoch < h->config_epoch))
             return owner;
     }
     return NULL;

@@ -1,4 +1,4 @@
-"""CLUSTER MEET when only one side completes its handshake."""
+"""CLUSTER MEET when only one side completes its handshake, or when the sender has slots that the receiver serves."""
 import time
 
 from harness.cluster import Cluster
@@ -64,3 +64,18 @@ def _() -> None:
         wait_until(lambda: node_id in cluster.table(members[1]), 30, "the second handshake")
         time.sleep(1.5)  # the other members repeat their request in each PING
         equal(node_id in cluster.table(members[1]), True)
+
+
+@test("an unknown master with a member's slots is admitted by its own MEET only if its epoch is lower and cannot collide")
+def _() -> None:
+    with Cluster(4, create=False) as cluster:
+        member, *strangers = cluster.nodes
+        for node, epoch in zip(cluster.nodes, (2, 3, 2, 1)):
+            must(node, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
+            must(node, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        for node in strangers:
+            must(node, "CLUSTER", "MEET", "127.0.0.1", member.port)
+        for node in strangers[:2]:
+            wait_until(lambda: f"Refusing to meet the unknown node {cluster.id_of(node)}" in member.log_tail(100), 30, "a refusal")
+        wait_until(lambda: strangers[2].info("replication")["role"] == "slave", 30, "the outdated master follows the member")
+        equal([member.info("replication")["role"], cluster.info(member)["cluster_known_nodes"]], ["master", "2"])
