@@ -337,11 +337,12 @@ START_TEST(verdict__holds_for_rare_lives_of_a_group)
 }
 END_TEST
 
-/* A master gives a slot away while its replaced predecessor, or a brief successor, still has a claim to it. */
+/* A master gives a slot away while an outdated run still claims it, or a shard gives all its slots away and gets one back. */
 START_TEST(verdict__holds_for_rare_lives_of_a_cluster)
 {
     check_life(&(struct trial){.seed = 52, .options = {.archive_faults = true}});
     check_life(&(struct trial){.seed = 190});
+    check_life(&(struct trial){.seed = 7025, .options = {.one_region = true}});
 }
 END_TEST
 
