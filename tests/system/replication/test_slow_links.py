@@ -61,8 +61,10 @@ def migrate_under_load(key: str, writes_per_second: int, burst: int = 0) -> tupl
         c.must("SET", "{b}first", b"x" * 4 * MB)
         began, writes, value = time.monotonic(), 0, b"x" * (MB // 10)
         start(cluster, source, target, (SLOT, SLOT))
-        time.sleep(0.5)
-        c.pipeline([("SET", "{b}", value)] * burst)
+        wait_until(lambda: moves(source)[0]["view_pause_us"] > 0, 30, "the migration has taken its snapshot", step=0.01)
+        target.pause()  # so the migration cannot end before the burst has arrived
+        equal({kind for kind, _ in c.pipeline([("SET", "{b}", value)] * burst)} - {"+"}, set(), "errors in the burst")
+        target.resume()
 
         def has_ended_under_load() -> bool:
             nonlocal writes
