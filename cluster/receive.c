@@ -215,10 +215,6 @@ static void apply_forgotten(struct cluster *c, const struct incoming *in)
 {
     struct codec_forgotten entry;
 
-    /* The nodes of a removed region stay together, so that they can become a separate cluster. */
-    for (unsigned i = 0; i < in->ext.forgotten && c->generation > 0; i++)
-        if (codec_read_forgotten(in->bytes, i, &entry) && strcmp(entry.id, c->myself->id) == 0)
-            return;
     for (unsigned i = 0; i < in->ext.forgotten; i++)
         if (codec_read_forgotten(in->bytes, i, &entry))
             forget(c, in->sender, &entry);

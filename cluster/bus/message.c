@@ -138,7 +138,8 @@ static unsigned write_extensions(struct cluster *c, const struct link *l, struct
     if (l->identity.is_capable)
         count += standby_write_name(c, b);
     count += admission_write(c, l, b);
-    count += handshake_write_forgotten(c, b);
+    if (l->node != NULL || c->generation == 0) /* the nodes of a removed region stay together, and can become a separate cluster */
+        count += handshake_write_forgotten(c, b);
     codec_write_extension_shard_id(b, me->shard_id);
     return count;
 }

@@ -91,7 +91,7 @@ def met_again() -> None:
         r.kill(r.west)
         tool("remove", r.east[0].address, "--region", "west")
         r.start(r.west)
-        time.sleep(3)  # the answers of the east name all of them as forgotten
+        time.sleep(3)  # they have had answers from the east
         true("on 3 nodes" in (text := tool("config", r.west[0].address, "set", "timeout", 777, "--region", "west", "--no-save")), text)
         for node in r.west:
             must(node, "CLUSTER", "MEET", r.east[0].host, r.east[0].port)
