@@ -52,7 +52,8 @@ enum err removed_seed_refuse(struct session *s, const struct census *c, const ch
     free(calls);
     if (remover == NULL)
         return OK;
-    TRY(census_require_current(c)); /* two active regions need a decision first */
+    if (info_text_is(census_info(seed), "region_role", "active")) /* two active regions need a decision first */
+        TRY(census_require_current(c));
     return err_set(ERR_INVALID, "%s is in a %s that has removed %s: name one of its members to change it",
                    NET_ENDPOINT_TEXT(&remover->endpoint), c->kind == CENSUS_GROUP ? "group" : "cluster",
                    NET_ENDPOINT_TEXT(&seed->endpoint));
