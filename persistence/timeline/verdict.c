@@ -89,7 +89,8 @@ static bool is_successor(const struct judge *j, size_t history, const struct cat
         return false;
     if (h->owner != j->owner || h->last_run == NULL || !catalog_continues(j->catalog, history, b, node))
         return false;
-    if (history != b->histories[node] && (catalog_is_removed_at(h->last_run, time_ms) || outbid_by_predecessor(j->catalog, history, time_ms)))
+    if (history != b->histories[node] &&
+        (catalog_is_removed_at(h->last_run, time_ms) || outbid_by_predecessor(j->catalog, history, time_ms)))
         return false;
     return history == b->histories[node] || h->last_run->notes.node[0] == '\0' || h->last_run->notes.changes.count > 0;
 }
