@@ -49,6 +49,7 @@ struct slot_record {
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_change raised;      /* the time and epoch of the first map, or of the last one that had only a higher epoch */
     uint64_t epoch;                    /* of the last map */
+    uint64_t term;                     /* how often the states have begun anew after a failover */
     struct archive_changes pending;
     size_t added;                    /* so many of them are in notes that are being saved */
     bool unnoted[SLOTS];             /* a change of the slot has gone into the base without being saved */
@@ -59,7 +60,6 @@ struct slot_record {
     bool replaceable; /* it has slots, and the cluster has replicas */
     bool unheard;     /* cluster_is_unheard */
     bool replaced;    /* it has become a replica by a failover, or while it was in doubt */
-    uint64_t term;    /* how often the states have begun anew after a failover */
     bool failed_over; /* it has become a replica in its own shard; the states are still those that it had as the master */
     msec_t sure_ms;   /* when it was last known not to have been replaced; 0: not since the start */
     msec_t ticked_ms, stall_ms, catches_up_until_ms;
