@@ -233,6 +233,15 @@ static bool needs_no_votes(const struct cluster *c)
     return sync_is_active(c) && (c->failover->manual.takeover || c->myself->master->slot_count == 0 || sync_role_is_orphaned(c));
 }
 
+/* No peer would vote for such a process. If it is a clone, a new epoch would make the peers refuse it without ever telling it why. */
+static bool awaits_admission(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (identity_has_admitted(c, c->nodes[i]))
+            return false;
+    return c->identity->is_checking;
+}
+
 static void begin(struct cluster *c)
 {
     struct own_election *e = &c->failover->election;
@@ -241,6 +250,8 @@ static void begin(struct cluster *c)
         *e = (struct own_election){.at = c->now, .won = true};
         return;
     }
+    if (awaits_admission(c))
+        return;
     epoch_see(c, c->current_epoch + 1);
     e->epoch = c->current_epoch;
     if (c->failover->lost_since == 0)

@@ -153,6 +153,7 @@ RUNS = [
     Run("a clone of a standby is not promoted while it probes its former address", "--regions --clones --seed 63"),
     Run("a clone of a standby is not promoted after a restart during its probe", "--regions --clones --sync --seed 24"),
     Run("a standby node does not lead by a record that arrives before its activation", "--regions --group --seed 34"),
+    Run("a clone whose nodes.conf lists its master as failed learns that it is a clone", "--sync --clones --seed 647263596"),
     Run("the planner removes an empty master that has a replica", "--planner --seed 517542119"),
     Run("a replica changes its shard only when another node has taken its place in the second zone", "--planner --seed 954196369"),
     Run("a replaced master that votes keeps the promises", "--failover --seeds 7042200..7042219"),
