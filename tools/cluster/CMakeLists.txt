@@ -11,7 +11,6 @@ add_executable(cairn-cluster
     move.c
     regions.c
     rehearse.c
-    removed_seed.c
     reshape.c
     restart.c
     restart_record.c

@@ -3,7 +3,6 @@
  */
 #include "cluster/admin/repair_hold.h"
 #include "tools/cluster/commands.h"
-#include "tools/cluster/removed_seed.h"
 #include "tools/output.h"
 
 #include <signal.h>
@@ -153,8 +152,6 @@ static int run(char **argv)
         return 0;
     if (e == OK)
         e = session_open(a, &s);
-    if (e == OK && a->command->holds_repair) /* these are the commands that change nodes or slots */
-        e = removed_seed_refuse_job(s);
     if (e == OK && a->command->holds_repair && !a->simulate)
         hold = repair_hold_begin(&s->admin, &s->first);
     if (e == OK)

@@ -41,7 +41,7 @@ static const char *printable(struct slice text, char out[TEXT_SIZE])
 
 /* ---- For other commands ---- */
 
-bool regions_first_has_role(struct session *s, const char *roles)
+static bool first_has_role(struct session *s, const char *roles)
 {
     struct answer info = {0};
     const bool has = ADMIN_ASK(&s->admin, &s->first, &info, "INFO", "region") == OK &&
@@ -53,9 +53,20 @@ bool regions_first_has_role(struct session *s, const char *roles)
 
 enum err regions_require_active(struct session *s)
 {
-    if (regions_first_has_role(s, "standby"))
+    size_t active = 0, answering = 0;
+    struct census *c;
+
+    if (first_has_role(s, "standby"))
         return err_set(ERR_INVALID, "%s is in the standby region: name a node of the active one", NET_ENDPOINT_TEXT(&s->first));
-    return OK;
+    if (!first_has_role(s, "active"))
+        return OK;
+    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .active_only = true}, &c));
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
+        active += !n->row.is_standby;
+        answering += n->answered;
+    }
+    census_free(c);
+    return active == 1 || answering > 1 ? OK : err_set(ERR_IO, "no other node of the active region answers");
 }
 
 enum err regions_print_status(struct session *s)
@@ -64,9 +75,9 @@ enum err regions_print_status(struct session *s)
     struct census *c;
     enum err e;
 
-    if (!regions_first_has_role(s, "active,standby"))
+    if (!first_has_role(s, "active,standby"))
         return OK;
-    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1}, &c));
+    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .removed_seed = CENSUS_SEED_TAKEN}, &c));
     findings_print_standby(c, &text);
     e = census_require_current(c);
     if (e == OK && text.size > 0)
@@ -225,7 +236,8 @@ static enum err refuse_rehearsal(const struct net_endpoint *node)
 /* The other nodes take one that is still in a rehearsal for down, although it may have the newest copy. */
 static enum err survey(struct takeover *t)
 {
-    const struct census_options options = {.seeds = &t->member, .seed_count = 1, .crosses_rehearsal = true, .timeout_ms = POLL_TIMEOUT_MS};
+    const struct census_options options = {
+        .seeds = &t->member, .seed_count = 1, .crosses_rehearsal = true, .removed_seed = CENSUS_SEED_TAKEN, .timeout_ms = POLL_TIMEOUT_MS};
     struct census *c;
     enum err e = OK;
 
@@ -313,7 +325,8 @@ static enum err check_master(const struct takeover *t, const struct census_node 
 
 static enum err check_serving(const struct takeover *t)
 {
-    const struct census_options options = {.seeds = &t->member, .seed_count = 1, .active_only = true, .timeout_ms = POLL_TIMEOUT_MS};
+    const struct census_options options = {
+        .seeds = &t->member, .seed_count = 1, .active_only = true, .removed_seed = CENSUS_SEED_TAKEN, .timeout_ms = POLL_TIMEOUT_MS};
     unsigned slots = 0;
     struct census *c;
     enum err e = census_take(&t->session->admin, &options, &c);

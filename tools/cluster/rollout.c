@@ -7,7 +7,6 @@
 #include "base/bom.h"
 #include "cluster/admin/info_text.h"
 #include "tools/cluster/commands.h"
-#include "tools/cluster/removed_seed.h"
 #include "tools/cluster/user_access.h"
 
 #include <errno.h>
@@ -156,7 +155,7 @@ enum err rollout_prepare(struct rollout *r)
     if (!settings_are_complete(all))
         return err_set(ERR_IO, "every node must take part: bring the missing nodes back, or replace or remove them%s",
                        has_standby && r->arguments->region == NULL ? "; --region changes only one region" : "");
-    TRY(removed_seed_refuse(r->session, all->census, r->arguments->region));
+    TRY(census_require_seed_is_member(all->census, r->arguments->region));
     if (all->wanted < all->census->count && (r->changes[SETTING_USER] || r->changes_logins))
         session_complain("warning: repeat this for the other region, because the regions log in to each other and serve the same users");
     if (all->census->kind == CENSUS_SINGLE && (info_text_number(info, "connected_slaves") > 0 || !info_text_is(info, "role", "master")))

@@ -84,56 +84,6 @@ def unfinished_meet() -> None:
         wait_until(lambda: removed in ask(east, "INFO", "standby"), 60, "it is a member again")
 
 
-@test("removed standby nodes that an operator meets again become full members, and can take over", seconds=240)
-def met_again() -> None:
-    with RegionCluster() as r:
-        write(r, "key")
-        r.kill(r.west)
-        tool("remove", r.east[0].address, "--region", "west")
-        r.start(r.west)
-        time.sleep(3)  # they have had answers from the east
-        true("on 3 nodes" in (text := tool("config", r.west[0].address, "set", "timeout", 777, "--region", "west", "--no-save")), text)
-        for node in r.west:
-            must(node, "CLUSTER", "MEET", r.east[0].host, r.east[0].port)
-            wait_until(lambda: node.id in ask(r.east[0], "INFO", "standby"), 60, "it is a member again")
-        for node in r.nodes:
-            wait_until(lambda: ask(node, "CLUSTER", "REGION", "STATUS").count("removed_nodes:\r\n"), 30, "no node counts as removed")
-        r.switchover()
-        r.settle()
-        equal(ask(r.owner_of("key"), "EXISTS", "key"), "1")
-
-
-def change_through_removed_node(r: Regions) -> None:
-    r.kill(r.west)
-    tool("remove", r.east[0].address, "--region", "west")
-    r.start(r.west)
-    for command, *words in (("config", "set", "timeout", "777"), ("acl", "setuser", "stray"), ("secret", "generate"),
-                            ("remove", "--region", "west"), ("switchover", "--to", "west", "--yes"), ("restart", "--command", "true")):
-        true("has removed" in (text := tool(command, r.west[0].address, *words, status=1)), text)
-    tool("config", r.west[0].address, "set", "timeout", 777, "--region", "west", "--no-save")
-    equal(["777" in ask(node, "CONFIG", "GET", "timeout") for node in (r.east[0], r.west[0])], [False, True])
-
-
-@test("the tool does not change a cluster through a node that it has removed")
-def change_cluster_through_removed_node() -> None:
-    with RegionCluster(shards=1) as r:
-        change_through_removed_node(r)
-        east, removed = r.nodes
-        r.start([new := r.new_node("west")])
-        tool("add", east.address, new.address, "--force")
-        tool("switchover", east.address, "--to", "west", "--yes")
-        wait_until(lambda: new.id in ask(removed, "CLUSTER", "NODES"), 30, "the removed node has heard of the new master")
-        true("has removed" in (text := tool("config", removed.address, "set", "timeout", 9, "--region", "west", status=1)), text)
-
-
-@test("the tool does not change a group through a node that it has removed")
-def change_group_through_removed_node() -> None:
-    with RegionGroup() as r:
-        change_through_removed_node(r)
-        text = tool("promote", r.west[0].address, "--yes", "--force", "--ignore-active", status=1)
-        true("block the traffic" in text and "stop all" not in text, text)
-
-
 @test("a promoted standby that was removed does not demote a group")
 def removed_from_group() -> None:
     with RegionGroup() as r:
