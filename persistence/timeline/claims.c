@@ -22,6 +22,7 @@
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/rivals.h"
 #include "persistence/timeline/takeover.h"
+#include "persistence/timeline/way.h"
 
 #include <stdlib.h>
 
@@ -313,16 +314,15 @@ static bool is_outdated(const struct claims *c, const struct claim *claim)
     return false;
 }
 
-/* Whether a master between that of the claim and that of the run began without any slot. Its run cannot stand in, so it marks nothing. */
-static bool has_empty_predecessor(const struct catalog *all, const struct catalog_run *r, const struct claim *claim)
+/* Whether an earlier run has the log of the moment. Only that run's frames and notes show where the slots were then. */
+static bool begins_after_moment(const struct claims *c, const struct catalog_run *r)
 {
-    lsn_t end;
+    msec_t gap_ms;
 
-    for (const struct catalog_run *x = all->runs; x < all->runs + all->run_count; x++)
-        if (x->noted && !catalog_began_with_slots(x) && x->history != claim->history && x->notes.started_ms > claim->until_ms &&
-            catalog_descends(all, x->history, claim->history, &end) && catalog_descends(all, r->history, x->history, &end))
-            return true;
-    return false;
+    if (r->run.begun_ms < c->time_ms)
+        return false;
+    gap_ms = way_gap_before(c->catalog, r);
+    return gap_ms == 0 || gap_ms >= c->time_ms;
 }
 
 /* Rule 3, for a run whose notes begin after the moment. Neighbouring slots mostly have the same claim, which is judged once. */
@@ -332,10 +332,10 @@ static void stand_in(struct claims *c, const struct catalog_run *r)
     struct claim judged = {.history = CATALOG_NONE};
     uint8_t first_states[SLOTS] = {0};
     const bool among_moves = r->moved_ms != NULL && r->moves_from_ms <= c->time_ms && c->time_ms <= r->moves_to_ms;
-    bool is_successor = false, covers = false, was_empty = false;
+    bool is_successor = false, covers = false;
     lsn_t end;
 
-    if (!catalog_began_with_slots(r) || is_superseded(c, r))
+    if (!catalog_began_with_slots(r) || is_superseded(c, r) || begins_after_moment(c, r))
         return;
     for (size_t i = 0; i < changes->count && changes->all[i].time_ms == changes->all[0].time_ms; i++)
         archive_change_apply(&changes->all[i], first_states);
@@ -348,11 +348,10 @@ static void stand_in(struct claims *c, const struct catalog_run *r)
             judged = *best;
             is_successor = catalog_descends(c->catalog, r->history, best->history, &end) && !is_outdated(c, best);
             covers = is_successor && takeover_covers(c->catalog, best->history, r->history, c->time_ms);
-            was_empty = is_successor && has_empty_predecessor(c->catalog, r, best);
         }
         if (!is_successor)
             continue;
-        best->has_left |= was_empty || best->state != first_states[slot] || (among_moves && r->moved_ms[slot] > best->until_ms);
+        best->has_left |= best->state != first_states[slot] || (among_moves && r->moved_ms[slot] > best->until_ms);
         best->cut_off |= !covers;
         if (covers && !best->has_left && reaches(c, r->run.reached_ms))
             *best = (struct claim){.run = r, .history = r->history, .until_ms = r->run.reached_ms, .state = best->state};
