@@ -15,6 +15,7 @@
 #include "cluster/model/action.h"
 #include "cluster/region/promotion_priv.h"
 #include "cluster/region/region_step.h"
+#include "cluster/region/removal.h"
 #include "cluster/sync/term.h"
 
 /* The core ends the hold on writes. The driver's own limit must never come first. */
@@ -32,6 +33,7 @@ bool participant_send(struct cluster *c, const struct link *l, const struct atte
     struct buf text = {0};
     bool sent;
 
+    (void)removal_send_now(c, l); /* the old region discards its list, which a new standby node may not have yet */
     attempt_message_print(m, report, &text);
     sent = message_send_region(c, l, REGION_MESSAGE_PROMOTION, buf_slice(&text));
     buf_free(&text);

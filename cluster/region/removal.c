@@ -249,17 +249,25 @@ bool removal_load(struct cluster *c, struct slice name, struct slice value)
     return true;
 }
 
+bool removal_send_now(struct cluster *c, const struct link *l)
+{
+    struct buf text = {0};
+    bool sent;
+
+    if (l == NULL || !l->identity.is_capable || c->region->removals.count == 0)
+        return false;
+    removal_print(c, &text);
+    sent = message_send_region(c, l, REGION_MESSAGE_REMOVALS, buf_slice(&text));
+    buf_free(&text);
+    return sent;
+}
+
 void removal_send(struct cluster *c, struct link *l)
 {
-    const struct removals *list = &c->region->removals;
-    struct buf text = {0};
+    const uint64_t changes = c->region->removals.changes;
 
-    if (l == NULL || !l->identity.is_capable || list->count == 0 || l->removals_sent == list->changes)
-        return;
-    removal_print(c, &text);
-    if (message_send_region(c, l, REGION_MESSAGE_REMOVALS, buf_slice(&text)))
-        l->removals_sent = list->changes;
-    buf_free(&text);
+    if (l != NULL && l->removals_sent != changes && removal_send_now(c, l))
+        l->removals_sent = changes;
 }
 
 void removal_on_message(struct cluster *c, const struct node *sender, struct slice bytes)

@@ -48,6 +48,9 @@ void removal_on_heard(struct cluster *c, const struct node *n);
 /* Sends the list, unless this link has carried it since its last change. `l` may be NULL. */
 void removal_send(struct cluster *c, struct link *l);
 
+/* Sends it in any case. Returns false if there is nothing to send, or the link cannot carry it. */
+bool removal_send_now(struct cluster *c, const struct link *l);
+
 /* The body of a REGION_MESSAGE_REMOVALS from a known node of this generation. */
 void removal_on_message(struct cluster *c, const struct node *sender, struct slice bytes);
 

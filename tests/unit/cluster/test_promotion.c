@@ -3,6 +3,7 @@
  */
 #include "cluster/bus/handshake.h"
 #include "cluster/model/node.h"
+#include "cluster/region/removal.h"
 #include "promotion_scene.h"
 #include "tests/unit/suite.h"
 
@@ -280,6 +281,18 @@ START_TEST(switchover__waits_until_the_standby_nodes_know_each_other)
     ck_assert_ptr_nonnull(node_find(e, net->hosts[D].core->myself->id));
     ck_assert_str_eq(regions_outcome(A), "OK");
     assert_settles_in("west");
+}
+END_TEST
+
+START_TEST(switchover__keeps_a_removal_that_the_standby_has_not_heard_of)
+{
+    static const char name[] = "removed-9999999999999999999999999999999999999999";
+
+    regions_set_up(_i);
+    ck_assert(removal_load(net->hosts[A].core, slice_str(name), SLICE_LITERAL("3")));
+    ck_assert_str_eq(run(A, PROMOTION_SWITCHOVER, false), "OK");
+    assert_settles_in("west");
+    ck_assert(removal_has(net->hosts[D].core, strchr(name, '-') + 1));
 }
 END_TEST
 
@@ -657,6 +670,7 @@ int main(void)
     tcase_add_loop_test(tests, switchover__loses_no_write_if_a_failover_begins_at_any_step, 0, LAYOUTS);
     tcase_add_test(tests, too_few_copies__refuse_a_switchover_and_are_a_warning_before_a_promotion);
     tcase_add_test(tests, switchover__waits_until_the_standby_nodes_know_each_other);
+    tcase_add_loop_test(tests, switchover__keeps_a_removal_that_the_standby_has_not_heard_of, 0, LAYOUTS);
     tcase_add_loop_test(tests, two_operators__change_the_region_once_whenever_the_second_begins, 0, 2 * LAYOUTS);
     tcase_add_loop_test(tests, promotion__is_refused_while_any_active_node_answers, 0, LAYOUTS);
     tcase_add_loop_test(tests, promotion__is_refused_while_another_standby_node_hears_the_active_region, 0, LAYOUTS);
