@@ -60,11 +60,18 @@ struct catalog_run {
     msec_t moves_from_ms, moves_to_ms; /* outside this time, its shard had the slots with which the notes begin */
     msec_t removed_ms;                 /* from then on, the cluster has gone on without its master (removed.h); 0: never */
     msec_t returned_ms;                /* from then on, that master has had its slots nevertheless; 0: never */
+    /* In this part of its absence, it and its rival may each have been the real master. Both are 0 if there is no such time. */
+    msec_t contested_ms, contested_until_ms;
 };
 
 static inline bool catalog_is_removed_at(const struct catalog_run *r, msec_t time_ms)
 {
     return r->removed_ms != 0 && time_ms >= r->removed_ms && (r->returned_ms == 0 || time_ms < r->returned_ms);
+}
+
+static inline bool catalog_is_contested_at(const struct catalog_run *r, msec_t time_ms)
+{
+    return time_ms >= r->contested_ms && time_ms <= r->contested_until_ms && catalog_is_removed_at(r, time_ms);
 }
 
 struct catalog_backup {

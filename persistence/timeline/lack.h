@@ -28,6 +28,8 @@ struct lacks {
 enum { LACK_ALL_SLOTS = SLOTS };
 void lack_add(struct lacks *l, unsigned slot, enum lack lack, const char *format, ...) __attribute__((format(printf, 4, 5)));
 
+#define LACK_CONTEST_TEXT "two masters served one shard at that time, and each may lack writes of the other"
+
 /* Whether a log merely ends early. An earlier moment may then be restored without skipping any archived write of that log. */
 static inline bool lack_is_early_end(enum lack lack)
 {

@@ -49,6 +49,7 @@ static void moments_collect(const struct catalog *c, size_t owner, struct buf *o
         moment_add(out, r->run.begun_ms + 1);
         moment_add(out, r->removed_ms);
         moment_add(out, r->returned_ms);
+        moment_add(out, r->contested_ms);
         moment_add(out, r->moves_from_ms);
         moment_add(out, r->moves_to_ms + 1);
         for (size_t h = r->history; h != CATALOG_NONE && c->histories[h].fork >= r->first; h = c->histories[h].parent) {

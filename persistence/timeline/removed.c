@@ -1,12 +1,22 @@
 /*
- * removed.c - a rival is a master with a smaller epoch that still has the same slots, and no longer lists the removed one as a peer.
+ * removed.c - a rival is a master with a smaller epoch that has gone on with the same slots after a replica's promotion.
  *
- * The notes do not say when a peer was forgotten. Until the rival's first write, the removed master has all acknowledged writes anyway.
- * If it is met again and takes over, the time in between stays the rival's.
+ * The notes list a master's present peers, and do not say when one was forgotten or met again. So the times are bounds:
+ *
+ * (1) Until the rival's first write, the removed master has all acknowledged writes anyway.
+ * (2) A rival that lists it counts from its first write until it steps down or dies. No moment counts at which both have writes of their
+ *     own, because nothing shows whose clients were the cluster's.
+ * (3) If a rival dies without listing it, no later moment counts until the removed master is known to be a member again.
+ * (4) If it has then forgotten the rival too, either may have been the removed one, and the rival's time does not count either.
  */
 #include "persistence/timeline/removed.h"
 
+#include "persistence/restored.h"
+#include "persistence/timeline/generations.h"
+#include "persistence/timeline/outbid.h"
 #include "persistence/timeline/peers.h"
+
+/* ---- Rivals ---- */
 
 /* The change by which a run owns a slot at a time; NULL if it does not. */
 static const struct archive_change *claim_at(const struct catalog_run *r, unsigned slot, msec_t time_ms)
@@ -23,10 +33,13 @@ static const struct archive_change *claim_at(const struct catalog_run *r, unsign
 /* A promoted replica takes all slots of its master, so the first one stands for them. The rival may have begun a new run since. */
 static bool has_kept_slots(const struct catalog_run *rival, const struct catalog_run *r)
 {
-    const struct archive_change *first = &r->notes.changes.all[0], *kept;
-    msec_t time_ms = first->time_ms;
+    const struct archive_change *first = r->notes.changes.all, *kept;
+    msec_t time_ms;
 
-    if (!catalog_began_with_slots(r) || claim_at(r, first->first, INT64_MAX) == NULL)
+    if (!catalog_began_with_slots(r))
+        return false;
+    time_ms = first->time_ms;
+    if (claim_at(r, first->first, time_ms) == NULL)
         return false;
     if (catalog_began_with_slots(rival) && time_ms < rival->notes.changes.all[0].time_ms)
         time_ms = rival->notes.changes.all[0].time_ms;
@@ -34,23 +47,7 @@ static bool has_kept_slots(const struct catalog_run *rival, const struct catalog
     return kept != NULL && kept->epoch < first->epoch;
 }
 
-/* Whether the master has been met again: it has outlived the rival, and all masters of other shards that have done so too know it. */
-static bool has_returned(const struct catalog *c, const struct catalog_run *rival, const struct catalog_run *r)
-{
-    bool is_known = false;
-
-    for (const struct catalog_run *other = c->runs; other != c->runs + c->run_count && r->run.reached_ms > rival->run.reached_ms; other++) {
-        if (c->histories[other->history].owner != c->histories[r->history].owner || other->notes.changes.count == 0 ||
-            catalog_root(c, other->history) == catalog_root(c, r->history) || other->run.reached_ms <= rival->run.reached_ms)
-            continue;
-        if (catalog_is_end(c, other->history) && !peers_knew(other, r->notes.node))
-            return false;
-        is_known |= peers_knew(other, r->notes.node);
-    }
-    return is_known;
-}
-
-/* A rival that has stepped down may have heard of that master again just before. */
+/* A master that still lists its successor, which has forgotten it, is the removed one, unless it has stepped down before that. */
 static bool is_rival(const struct catalog *c, const struct catalog_run *rival, const struct catalog_run *r)
 {
     const struct catalog_history *a = &c->histories[rival->history], *b = &c->histories[r->history];
@@ -59,7 +56,7 @@ static bool is_rival(const struct catalog *c, const struct catalog_run *rival, c
         return false;
     if (catalog_root(c, rival->history) != catalog_root(c, r->history)) /* another shard, or one that was restored in its place */
         return false;
-    return peers_knew(r, rival->notes.node) && (rival->notes.stepped_down || !peers_knew(rival, r->notes.node)) && has_kept_slots(rival, r);
+    return has_kept_slots(rival, r) && (rival->notes.stepped_down || !peers_knew(rival, r->notes.node) || peers_knew(r, rival->notes.node));
 }
 
 /* Lowers *first_ms, where 0 stands for never, to the time of the run's first such write. */
@@ -82,6 +79,7 @@ static enum err find_write(const struct catalog *c, const struct catalog_run *r,
 struct absence {
     const struct catalog_run *last; /* the rival whose archive reaches furthest; NULL: there is none */
     bool was_unlisted;              /* one of them did not know the run's node */
+    bool is_one_sided;              /* and the run's master still lists that one, so it is the one that was removed */
     msec_t written_ms;              /* their first write after its promotion; 0: there is none */
 };
 
@@ -93,6 +91,7 @@ static enum err note_rival(const struct catalog *c, const struct catalog_run *ri
         a->last = rival;
     if (!peers_knew(rival, r->notes.node)) {
         a->was_unlisted = true;
+        a->is_one_sided |= peers_knew(r, rival->notes.node);
         return find_write(c, rival, which, &a->written_ms);
     }
     if (catalog_descends(c, r->history, rival->history, &which.from) && which.from >= rival->run.reached) /* an ordinary handover */
@@ -101,20 +100,120 @@ static enum err note_rival(const struct catalog *c, const struct catalog_run *ri
     return find_write(c, rival, which, &a->written_ms);
 }
 
-/* The absence ends with the last rival's term. If that one has died instead, the shard was down until the returned master took a write. */
-static enum err find_return(const struct catalog *c, const struct absence *a, struct catalog_run *r)
+/* ---- The end of an absence ---- */
+
+/* The first backup of the whole cluster after a time that has the run's data; NULL if there is none. */
+static const struct catalog_backup *backup_with(const struct catalog *c, const struct catalog_run *r, msec_t after_ms)
 {
-    struct catalog_writes own = {.from = c->histories[r->history].fork, .without_expiries = true};
+    for (const struct catalog_backup *b = c->backups; b != c->backups + c->backup_count; b++)
+        for (size_t i = 0; b->damage == NULL && !b->partial && b->manifest.time_ms > after_ms && i < b->manifest.count; i++)
+            if (catalog_descends(c, b->histories[i], r->history, &(lsn_t){0}))
+                return b;
+    return NULL;
+}
+
+static bool is_in_line(const struct catalog *c, const struct catalog_run *later, const struct catalog_run *r)
+{
+    return catalog_began_with_slots(later) && catalog_descends(c, later->history, r->history, &(lsn_t){0});
+}
+
+/* Whether a run lists the other run's master, or a successor of it. That master may have been removed in the ordinary way since. */
+static bool knew_line(const struct catalog *c, const struct catalog_run *witness, const struct catalog_run *r)
+{
+    for (const struct catalog_run *later = c->runs; later != c->runs + c->run_count; later++)
+        if (is_in_line(c, later, r) && peers_knew(witness, later->notes.node))
+            return true;
+    return false;
+}
+
+static msec_t line_reached_ms(const struct catalog *c, const struct catalog_run *r)
+{
+    msec_t reached_ms = 0;
+
+    for (const struct catalog_run *later = c->runs; later != c->runs + c->run_count; later++)
+        if (later->run.reached_ms > reached_ms && is_in_line(c, later, r))
+            reached_ms = later->run.reached_ms;
+    return reached_ms;
+}
+
+static bool was_reset(const struct catalog *c, const struct catalog_run *r)
+{
+    for (const struct catalog_history *h = c->histories; h != c->histories + c->history_count; h++)
+        if (h->parent == r->history && restored_is_marked_reset(h->replid))
+            return true;
+    return false;
+}
+
+/* What the repository shows of a master after its last rival has died without hearing of it again. */
+struct comeback {
+    msec_t known_ms;   /* it had been met again by then; 0: nothing shows that */
+    msec_t unknown_ms; /* the last time at which a master of another shard did not know it; 0: there is none */
+};
+
+/* The notes of the other shards tell only about their last rounds, so a backup may be the earlier proof. */
+static struct comeback comeback_find(const struct catalog *c, const struct catalog_run *rival, const struct catalog_run *r)
+{
+    const struct catalog_backup *backup = backup_with(c, r, rival->run.reached_ms);
+    struct comeback found = {.known_ms = 0};
+
+    for (const struct catalog_run *other = c->runs; other != c->runs + c->run_count; other++) {
+        const bool is_witness = c->histories[other->history].owner == c->histories[r->history].owner && other->notes.changes.count > 0 &&
+                                catalog_root(c, other->history) != catalog_root(c, r->history);
+        const msec_t time_ms = is_witness ? peers_time(other) : 0;
+
+        if (time_ms <= rival->run.reached_ms)
+            continue;
+        if (!knew_line(c, other, r))
+            found.unknown_ms = time_ms > found.unknown_ms ? time_ms : found.unknown_ms;
+        else if (found.known_ms == 0 || time_ms < found.known_ms)
+            found.known_ms = time_ms;
+    }
+    if (backup == NULL)
+        return found;
+    /* The only shard has no witnesses. Its rival must be dead, and not merely between two rounds. */
+    if (found.known_ms != 0 ? backup->manifest.time_ms < found.known_ms && backup->manifest.time_ms > found.unknown_ms
+                            : found.unknown_ms == 0 && generations_outlives(c, backup->owner, r->run.reached_ms, rival->run.reached_ms))
+        found.known_ms = backup->manifest.time_ms;
+    return found;
+}
+
+/* Rule 2. */
+static enum err settle_listed(const struct catalog *c, const struct absence *a, struct catalog_run *r)
+{
+    const struct catalog_writes own = {.from = c->histories[r->history].fork, .without_expiries = true};
+    const msec_t ended_ms = a->last->run.reached_ms;
     msec_t own_ms = 0;
 
-    r->returned_ms = a->last->run.reached_ms + 1;
-    if (a->was_unlisted && a->last->notes.stepped_down)
+    if (!a->last->notes.stepped_down && outbid_by_predecessor(c, r->history, INT64_MAX))
         return OK;
-    own.after_ms = a->was_unlisted ? a->last->run.reached_ms : 0;
     TRY(find_write(c, r, own, &own_ms));
-    if (own_ms != 0 && (a->was_unlisted || own_ms < r->returned_ms)) /* without proof of a removal, its own writes count */
-        r->returned_ms = own_ms;
+    r->removed_ms = a->written_ms;
+    if (a->last->notes.stepped_down || own_ms > ended_ms ||
+        generations_outlives(c, c->histories[r->history].owner, line_reached_ms(c, r), ended_ms))
+        r->returned_ms = ended_ms + 1;
+    if (own_ms != 0 && !a->was_unlisted) {
+        r->contested_ms = own_ms > r->removed_ms ? own_ms : r->removed_ms;
+        r->contested_until_ms = was_reset(c, r) ? r->run.reached_ms : INT64_MAX;
+    }
     return OK;
+}
+
+/* Rules 3 and 4. */
+static void settle_unlisted(const struct catalog *c, const struct absence *a, struct catalog_run *r)
+{
+    const msec_t ended_ms = a->last->run.reached_ms;
+    const struct comeback back = r->run.reached_ms > ended_ms ? comeback_find(c, a->last, r) : (struct comeback){.known_ms = 0};
+
+    if (back.known_ms == 0) {
+        if (a->is_one_sided)
+            r->removed_ms = a->written_ms != 0 ? a->written_ms : r->run.reached_ms + 1;
+        return;
+    }
+    r->removed_ms = a->written_ms != 0 ? a->written_ms : ended_ms + 1; /* the rival may have taken writes after its last round */
+    r->contested_ms = a->is_one_sided ? ended_ms + 1 : r->removed_ms;
+    r->contested_until_ms = INT64_MAX;
+    if (back.known_ms > back.unknown_ms)
+        r->returned_ms = back.known_ms < r->run.reached_ms ? back.known_ms : r->run.reached_ms;
 }
 
 static enum err find_absence(const struct catalog *c, struct catalog_run *r)
@@ -124,12 +223,11 @@ static enum err find_absence(const struct catalog *c, struct catalog_run *r)
     for (const struct catalog_run *rival = c->runs; rival != c->runs + c->run_count; rival++)
         if (is_rival(c, rival, r))
             TRY(note_rival(c, rival, r, &a));
-    if (a.last != NULL && !peers_knew(a.last, r->notes.node) && !has_returned(c, a.last, r)) {
-        r->removed_ms = a.written_ms != 0 ? a.written_ms : r->run.reached_ms + 1;
-        return OK;
-    }
-    r->removed_ms = a.written_ms;
-    return a.written_ms != 0 ? find_return(c, &a, r) : OK;
+    if (a.last != NULL && !peers_knew(a.last, r->notes.node))
+        settle_unlisted(c, &a, r);
+    else if (a.written_ms != 0)
+        TRY(settle_listed(c, &a, r));
+    return OK;
 }
 
 enum err removed_find(struct catalog *c)

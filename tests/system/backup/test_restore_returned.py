@@ -3,9 +3,8 @@ import time
 
 from harness.cluster import Cluster
 from harness.in_sync import ask
-from harness.moving_replicas import add_replica
 from harness.replicas import wait_linked
-from harness.restore_verdicts import keys
+from harness.restore_verdicts import keys, refused
 from harness.restoring import content, now
 from harness.runner import equal, test, true
 from harness.server import Server, must, wait_until
@@ -96,57 +95,25 @@ def _() -> None:
         equal(keys(repository, "--until=all"), "a c")
 
 
-@test("a forgotten replica that calls itself a master takes over only when a member meets it, and then has the latest state", seconds=120)
+@test("a master that goes on with a lower epoch has the latest state, unless its dead successor has taken writes too", seconds=120)
 def _() -> None:
-    with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
-        must(old := cluster.nodes[0], "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-        cluster.wait_ok()
-        forgotten = add_replica(cluster, old, **archiving(repository))
-        repository.backup(old)
-        node_id = cluster.id_of(forgotten)
-        forgotten.stop()
-        must(old, "CLUSTER", "FORGET", node_id)
-        forgotten.start()
-        must(forgotten, "CLUSTER", "FAILOVER", "TAKEOVER")
-        archived(forgotten)
-        for count, (sender, receiver) in enumerate(((forgotten, old), (old, forgotten)), 1):
-            must(sender, "CLUSTER", "MEET", "127.0.0.1", receiver.port)
-            wait_until(lambda: old.log_tail(100).count("Refusing to meet") >= count, 30, "the master refuses")
-        must(old, "SET", "lost", 1)
-        before = now()
-        archived(old.restart())  # it no longer remembers the CLUSTER FORGET
-        must(old, "CLUSTER", "MEET", "127.0.0.1", forgotten.port)
-        wait_linked(old)
-        must(forgotten, "SET", "kept", 1)
-        archived(forgotten)
-        old.stop()
-        equal([keys(repository, f"--until={moment}") for moment in (before, "all")], ["lost", "kept"])
-
-
-@test("a forgotten replica that is met again after its former master has died has the latest state", seconds=120)
-def _() -> None:
-    with Cluster(3, **archiving(repository := Repository())) as cluster:
-        old, *others = cluster.nodes
-        forgotten = add_replica(cluster, old, cluster_node_timeout=3000, **archiving(repository))
-        repository.backup(old)
-        node_id = cluster.id_of(forgotten)
-        forgotten.stop()
-        for node in old, *others:
-            must(node, "CLUSTER", "FORGET", node_id)
-        must(forgotten.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
-        archived(forgotten)
-        must(old, "SET", "{b}lost", 1)
-        before = now()
-        archived(old)
-        old.kill()
-        for node in others:
-            wait_until(lambda: cluster.info(node)["cluster_state"] == "fail", 30, "the master has failed")
-        must(forgotten, "CLUSTER", "MEET", "127.0.0.1", others[0].port)
-        wait_until(lambda: "Refusing to meet" in others[0].log_tail(100), 30, "its own MEET is refused")
-        for node in others:
-            must(node, "CLUSTER", "MEET", "127.0.0.1", forgotten.port)
-        wait_until(lambda: ask(forgotten, "SET", "{b}kept", 1) == "OK", 30, "it serves")
-        for node in others:
-            wait_until(lambda: cluster.info(node)["cluster_state"] == "ok", 30, "the cluster is up")
-        archived(forgotten, *others)
-        equal([keys(repository, f"--until={moment}") for moment in (before, "all")], ["{b}lost", "{b}kept"])
+    for has_strays in False, True:
+        with Cluster(2, create=False, **archiving(repository := Repository())) as cluster:
+            old = replace_for_a_moment(cluster, repository)
+            if has_strays:
+                successor = cluster.nodes[1].start()
+                wait_until(lambda: ask(successor, "SET", "stray", 1) == "OK", 30, "the successor serves")
+                successor.stop()
+            old.start()
+            wait_until(lambda: ask(old, "SET", "b", 1) == "OK", 30, "the old master serves")
+            moment = now()
+            archived(old)
+            for until in moment, "latest", "all":
+                if has_strays:
+                    refused(repository, "two masters served", f"--until={until}")
+                else:
+                    equal(keys(repository, f"--until={until}"), "a b")
+            repository.backup(old)
+            must(old, "SET", "c", 1)
+            archived(old)
+            equal(keys(repository, "--until=latest"), "a b c")

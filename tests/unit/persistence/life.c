@@ -535,10 +535,10 @@ static void local_events(struct life *l, struct region *r, unsigned count)
 }
 
 /* A replica is cut off, made a master and removed. Its own master goes on with the smaller epoch. */
-static void take_over_and_remove(struct life *l)
+static void take_over_and_remove_in(struct life *l, unsigned range)
 {
     struct region *r = &l->active;
-    const unsigned range = below(l, LIFE_RANGES), shard = r->owner[range];
+    const unsigned shard = r->owner[range];
 
     tell(l, r, "test takeover in shard", shard);
     archive_all(l, r);
@@ -551,6 +551,33 @@ static void take_over_and_remove(struct life *l)
     archive(l, &l->other, &l->other.shards[shard]);
     r->replaced[2 * shard + l->other.shards[shard].master]++;
     pass(l, 1);
+    archive_all(l, r);
+}
+
+/* The same, but the node is met again and wins. Clients may have written to it meanwhile, and its master may have died first. */
+static void remove_and_meet_again(struct life *l)
+{
+    struct region *r = &l->active;
+    const unsigned range = below(l, LIFE_RANGES), shard = r->owner[range];
+    const bool dies = below(l, 2) == 0, has_strays = below(l, 2) == 0;
+    struct shard *returning = &l->other.shards[shard];
+
+    for (unsigned i = 0; i < l->shard_count; i++) /* otherwise the repository could not show what has happened */
+        r->shards[i].cannot_archive = false;
+    take_over_and_remove_in(l, range);
+    returning->cannot_archive = false;
+    tell(l, r, dies ? "death and return in shard" : "return in shard", shard);
+    r->shards[shard].down = dies;
+    if (has_strays)
+        append(l, returning, cause_mark(CAUSE_CLIENT), range, &(struct change){31, 2});
+    pass(l, 1 + below(l, 3));
+    r->replaced[2 * shard + returning->master]--;
+    if (!dies)
+        step_down(l, r, shard);
+    r->shards[shard] = *returning;
+    r->epoch = l->other.epoch;
+    l->now_ms++;
+    remember(l);
     archive_all(l, r);
 }
 
@@ -659,7 +686,9 @@ void life_go_on(struct life *l)
     else if (l->o.archive_faults && below(l, 8) == 0)
         lose_data(l, &l->active);
     else if (!l->o.group && below(l, 8) == 0)
-        take_over_and_remove(l);
+        take_over_and_remove_in(l, below(l, LIFE_RANGES));
+    else if (l->o.returns && below(l, 4) == 0)
+        remove_and_meet_again(l);
     else if (!l->o.group && below(l, 8) == 0)
         take_back(l);
     else

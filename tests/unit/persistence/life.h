@@ -20,6 +20,7 @@ struct life_options {
     bool one_region;          /* the second region has another repository */
     bool version_0_8;         /* moves are not marked, and the removal of a standby is not recorded */
     bool doubtful_promotions; /* promoted masters may have been rebooted although the old region goes on, as in a copy of the standby */
+    bool returns;             /* removed masters of a cluster are met again, so some archived moments are rightly refused */
 };
 
 struct life_moment {

@@ -130,7 +130,7 @@ static bool check_moment(struct trial *t, struct judge *judge, const struct life
         if (v.lacks.of_slot[range * LIFE_RANGE_SLOTS] == LACK_NONE)
             require(t, (restored >> range & 1) != 0 && data[range] == m->data[range], "a range is wrong", m->time_ms,
                     (char[]){(char)('0' + range), '\0'});
-        else if (!t->options.archive_faults)
+        else if (!t->options.archive_faults && !t->options.returns)
             require(t, !m->archived[range], "an archived range is refused", m->time_ms, v.lacks.reason);
     }
     sources_free(&v.sources);
@@ -250,6 +250,12 @@ START_TEST(verdict__is_never_wrong_for_a_cluster_whose_archive_fails)
 }
 END_TEST
 
+START_TEST(verdict__is_never_wrong_for_a_cluster_whose_removed_masters_return)
+{
+    check_lives((struct life_options){.returns = true}, 8);
+}
+END_TEST
+
 START_TEST(verdict__is_exact_for_a_cluster_with_a_repository_for_each_region)
 {
     check_lives((struct life_options){.one_region = true}, 12);
@@ -353,6 +359,7 @@ int main(void)
     tcase_set_timeout(tests, 900);
     tcase_add_test(tests, verdict__is_exact_for_a_cluster_whose_masters_all_archive);
     tcase_add_test(tests, verdict__is_never_wrong_for_a_cluster_whose_archive_fails);
+    tcase_add_test(tests, verdict__is_never_wrong_for_a_cluster_whose_removed_masters_return);
     tcase_add_test(tests, verdict__is_exact_for_a_cluster_with_a_repository_for_each_region);
     tcase_add_test(tests, verdict__is_exact_for_a_repository_of_version_0_8);
     tcase_add_test(tests, verdict__is_exact_for_a_regional_repository_of_version_0_8);

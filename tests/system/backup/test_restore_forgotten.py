@@ -1,0 +1,120 @@
+"""A replica is forgotten and makes itself a master, while the real master goes on. Later it is met again, or is reset."""
+from harness.cluster import Cluster
+from harness.in_sync import ask
+from harness.moving_replicas import add_replica
+from harness.replicas import wait_linked
+from harness.restore_verdicts import keys, refused
+from harness.restoring import now
+from harness.runner import equal, test, true
+from harness.server import Server, must, wait_until
+from harness.snapshots import Repository, archived, archiving
+
+CONTEST = "two masters served"
+
+
+def forget_and_promote(cluster: Cluster, repository: Repository) -> tuple[Server, Server]:
+    """Returns the master of the keys {b}, and its forgotten replica."""
+    masters: list[Server] = list(cluster.nodes)
+    if len(masters) == 1:
+        must(masters[0], "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        cluster.wait_ok()
+    forgotten = add_replica(cluster, masters[0], cluster_node_timeout=3000, **archiving(repository))
+    repository.backup(masters[0])
+    node_id = cluster.id_of(forgotten)
+    forgotten.stop()
+    for node in masters:
+        must(node, "CLUSTER", "FORGET", node_id)
+    must(forgotten.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
+    archived(forgotten)
+    return masters[0], forgotten
+
+
+def write(master: Server, name: str) -> str:
+    """Returns a moment after the write."""
+    wait_until(lambda: ask(master, "SET", "{b}" + name, 1) == "OK", 30, "it serves")
+    return now()
+
+
+def meet_and_follow(old: Server, forgotten: Server) -> None:
+    archived(old.restart())  # it no longer remembers the CLUSTER FORGET
+    must(old, "CLUSTER", "MEET", "127.0.0.1", forgotten.port)
+    wait_linked(old)
+
+
+@test("a forgotten replica that calls itself a master takes over only when a member meets it, and then has the latest state", seconds=120)
+def _() -> None:
+    with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
+        old, forgotten = forget_and_promote(cluster, repository)
+        for count, (sender, receiver) in enumerate(((forgotten, old), (old, forgotten)), 1):
+            must(sender, "CLUSTER", "MEET", "127.0.0.1", receiver.port)
+            wait_until(lambda: old.log_tail(100).count("Refusing to meet") >= count, 30, "the master refuses")
+        before = write(old, "lost")
+        meet_and_follow(old, forgotten)
+        write(forgotten, "kept")
+        old_id = cluster.id_of(old)
+        archived(forgotten)
+        old.stop()
+        for _ in range(2):  # also when the old master is gone for good
+            equal([keys(repository, f"--until={moment}") for moment in (before, "all")], ["{b}lost", "{b}kept"])
+            must(forgotten, "CLUSTER", "FORGET", old_id)
+            archived(forgotten)
+
+
+@test("a moment at which a forgotten replica and the real master had both taken writes is refused once the replica has won", seconds=120)
+def _() -> None:
+    with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
+        old, forgotten = forget_and_promote(cluster, repository)
+        undisputed = write(old, "first")
+        write(forgotten, "stray")
+        disputed = write(old, "second")
+        meet_and_follow(old, forgotten)
+        archived(forgotten)
+        equal([keys(repository, f"--until={moment}") for moment in (undisputed, "latest")], ["{b}first", "{b}stray"])
+        refused(repository, CONTEST, f"--until={disputed}")
+        with Server() as target:
+            words = ("--keys=*", "--node=1", f"--until={disputed}", f"--port={target.port}", "latest")
+            true(CONTEST in (text := repository.run("restore", *words, status=1)), text)
+
+
+@test("a forgotten replica that is met again after its former master has died has the latest state", seconds=120)
+def _() -> None:
+    with Cluster(3, **archiving(repository := Repository())) as cluster:
+        others = cluster.nodes[1:]
+        old, forgotten = forget_and_promote(cluster, repository)
+        before = write(old, "lost")
+        archived(old)
+        old.kill()
+        for node in others:
+            wait_until(lambda: cluster.info(node)["cluster_state"] == "fail", 30, "the master has failed")
+        while_down = now()
+        must(forgotten, "CLUSTER", "MEET", "127.0.0.1", others[0].port)
+        wait_until(lambda: "Refusing to meet" in others[0].log_tail(100), 30, "its own MEET is refused")
+        for node in others:
+            must(node, "CLUSTER", "MEET", "127.0.0.1", forgotten.port)
+        for node in others:
+            wait_until(lambda: cluster.info(node)["cluster_state"] == "ok", 30, "the cluster is up")
+        archived(forgotten, *others)
+        refused(repository, CONTEST, f"--until={while_down}")
+        write(forgotten, "kept")
+        archived(forgotten, *others)
+        equal([keys(repository, f"--until={moment}") for moment in (before, "latest", "all")], ["{b}lost", "{b}kept", "{b}kept"])
+        repository.backup(others[0])
+        after = write(forgotten, "later")
+        write(forgotten, "last")
+        archived(forgotten, *others)
+        equal(keys(repository, f"--until={after}"), "{b}kept {b}later")
+
+
+@test("the real master keeps its writes after a forgotten, promoted replica has been reset and added again", seconds=120)
+def _() -> None:
+    with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
+        old, forgotten = forget_and_promote(cluster, repository)
+        before = write(old, "real")
+        must(forgotten, "CLUSTER", "RESET", "SOFT")
+        archived(old, forgotten)
+        equal([keys(repository, f"--until={moment}") for moment in (before, "latest", "all")], ["{b}real"] * 3, "after the reset")
+        must(forgotten, "CLUSTER", "MEET", "127.0.0.1", old.port)
+        wait_until(lambda: ask(forgotten, "CLUSTER", "REPLICATE", cluster.id_of(old)) == "OK", 30, "it knows the master")
+        wait_until(lambda: cluster.info(old)["cluster_known_nodes"] == "2", 30, "the master knows it")
+        archived(old)
+        equal([keys(repository, f"--until={moment}") for moment in (before, "latest", "all")], ["{b}real"] * 3, "as a replica")
