@@ -96,7 +96,7 @@ static bool has_removed(const struct census_node *n, const struct census_node *s
 
     if (seed->row.id[0] != '\0' && info_text_lists(removed, seed->row.id))
         return !info_text_lists(removed, n->row.id);
-    return strcmp(n->row.region, seed->row.region) != 0 && info_text_is(status, "role", "active") &&
+    return seed->row.region[0] != '\0' && !info_text_is(status, "region", seed->row.region) && info_text_is(status, "role", "active") &&
            info_text_is(status, "removed_standby", "1");
 }
 

@@ -479,6 +479,7 @@ static bool is_applied(const struct change *c, const struct census *now, struct 
 
 static enum err await_list(const struct change *c)
 {
+    const struct census_options options = {.seeds = &c->master->endpoint, .seed_count = 1, .removed_seed = CENSUS_SEED_TAKEN};
     struct waiter w = {.admin = c->admin};
     char why[NET_CALL_PROBLEM_SIZE];
 
@@ -486,7 +487,7 @@ static enum err await_list(const struct change *c)
         struct census *now;
         bool done;
 
-        TRY(census_take(c->admin, &(struct census_options){.seeds = &c->master->endpoint, .seed_count = 1}, &now));
+        TRY(census_take(c->admin, &options, &now));
         done = is_applied(c, now, census_info(&now->nodes[now->seed]));
         info_text_copy(why, sizeof why, info_text_field(census_info(&now->nodes[now->seed]), "group_waiting_for"));
         w.done_bytes = w.total_bytes = 0;
