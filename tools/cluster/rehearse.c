@@ -271,9 +271,7 @@ enum err rehearse_command(struct session *s, const struct arguments *a)
     for (size_t i = 0; i < a->clients.count; i++)
         if (subnet_list_check(slice_str(a->clients.items[i])) != OK)
             return err_context(ERR_SYNTAX, "--clients");
-    TRY(census_take(
-        &s->admin,
-        &(struct census_options){.seeds = &s->first, .seed_count = 1, .crosses_rehearsal = true, .removed_seed = CENSUS_SEED_TAKEN}, &c));
+    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .crosses_rehearsal = true}, &c));
     r.census = c;
     e = run(&r);
     buf_free(&r.clients);

@@ -33,7 +33,8 @@ def change_through_removed_node(r: Regions) -> None:
     tool("remove", r.east[0].address, "--region", "west")
     r.start(r.west)
     for command, *words in (("config", "set", "timeout", "777"), ("acl", "setuser", "stray"), ("secret", "generate"),
-                            ("remove", "--region", "west"), ("switchover", "--to", "west", "--yes"), ("restart", "--command", "true")):
+                            ("remove", "--region", "west"), ("switchover", "--to", "west", "--yes"), ("restart", "--command", "true"),
+                            ("rehearse", "begin")):
         true("has removed" in (text := tool(command, r.west[0].address, *words, status=1)), text)
     tool("config", r.west[0].address, "set", "timeout", 777, "--region", "west", "--no-save")
     equal(["777" in ask(node, "CONFIG", "GET", "timeout") for node in (r.east[0], r.west[0])], [False, True])
