@@ -293,14 +293,14 @@ static void mark_newcomer(struct claims *c, const struct catalog_run *r)
             c->best[slot].has_newcomer |= change->time_ms > c->best[slot].until_ms;
 }
 
-/* Whether the run is of the claim's master or of a successor. A restored copy is none if that master has gone on beside it. */
+/* Whether the run is of the claim's master or of a successor. A removed master is none, and neither is a copy that ran beside it. */
 static bool continues(const struct claims *c, const struct catalog_run *r, const struct claim *claim)
 {
     const struct catalog *all = c->catalog;
     const size_t root = catalog_root(all, r->history);
     lsn_t end;
 
-    return catalog_descends(all, r->history, claim->history, &end) &&
+    return !is_removed(c, r) && catalog_descends(all, r->history, claim->history, &end) &&
            (root == catalog_root(all, claim->history) || all->histories[root].started_ms >= claim->until_ms);
 }
 

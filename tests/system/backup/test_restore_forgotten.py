@@ -118,3 +118,13 @@ def _() -> None:
         wait_until(lambda: cluster.info(old)["cluster_known_nodes"] == "2", 30, "the master knows it")
         archived(old)
         equal([keys(repository, f"--until={moment}") for moment in (before, "latest", "all")], ["{b}real"] * 3, "as a replica")
+
+
+@test("the latest state is the real master's although a forgotten, promoted replica has archived for longer", seconds=120)
+def _() -> None:
+    with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
+        old, forgotten = forget_and_promote(cluster, repository)
+        write(old, "real")
+        old.stop()
+        archived(forgotten)
+        equal([keys(repository, f"--until={moment}") for moment in ("latest", "all")], ["{b}real"] * 2)
