@@ -139,6 +139,16 @@ static void keep_emptied(struct run *r, const struct inventory *inventory, const
             buf_append(&r->emptied, inventory->nodes[i].id, INVENTORY_ID_SIZE);
 }
 
+/* Such a node refuses to leave, with reasons that come from its own isolated view. */
+static enum err explain_wait(const struct census *c, const struct plan_goal *goal)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (goal->wishes[i].leaves && c->nodes[i].answered && c->nodes[i].row.is_failed)
+            return err_set(ERR_AGAIN, "%s answers this machine, but the cluster cannot reach it: repair its network, or stop it",
+                           NET_ENDPOINT_TEXT(&c->nodes[i].endpoint));
+    return ERR_AGAIN;
+}
+
 static enum err advance(struct run *r, const struct census *c, struct plan_goal *goal)
 {
     struct plan_step step;
@@ -163,7 +173,7 @@ static enum err advance(struct run *r, const struct census *c, struct plan_goal 
     keep_emptied(r, &c->inventory, goal);
     e = take_step(r, c, &step);
     plan_step_fini(&step);
-    return e;
+    return e == ERR_AGAIN ? explain_wait(c, goal) : e;
 }
 
 static enum err run_round(struct run *r)
