@@ -177,11 +177,6 @@ static enum err choose_seed(const struct admin *a, const struct census_options *
 
 /* ---- The reports ---- */
 
-static bool asks_for_removals(const struct census *c, const struct census_options *o, const struct census_node *n)
-{
-    return c->has_regions && n->is_member && !o->restricted && o->removed_seed != CENSUS_SEED_TAKEN;
-}
-
 static bool is_out_of_touch(const struct node_row *row)
 {
     return row->is_disconnected || row->is_suspected || row->is_failed;
@@ -193,19 +188,17 @@ static void prepare(const struct census *c, const struct census_options *o, cons
     if (n->row.is_failed && call->timeout_ms > CENSUS_FAILED_TIMEOUT_MS)
         call->timeout_ms = CENSUS_FAILED_TIMEOUT_MS;
     if (o->slot_bytes && n->row.slot_count > 0 && c->kind == CENSUS_CLUSTER)
-        NET_CALL_ADD(call, "INFO", "default", "tls", "slots");
+        NET_CALL_ADD(call, "INFO", "default", "tls", "removed", "slots");
     else
-        NET_CALL_ADD(call, "INFO", "default", "tls");
-    if (c->kind == CENSUS_CLUSTER) {
-        NET_CALL_ADD(call, "CLUSTER", "INFO");
-        NET_CALL_ADD(call, "CLUSTER", "GETSLOTMIGRATIONS");
-        if (!o->restricted)
-            NET_CALL_ADD(call, "CLUSTER", "MYID");
-        if (!o->restricted && (!n->is_member || is_out_of_touch(&n->row)))
-            NET_CALL_ADD(call, "CLUSTER", "NODES");
-    }
-    if (asks_for_removals(c, o, n))
-        NET_CALL_ADD(call, "CLUSTER", "REGION", "STATUS");
+        NET_CALL_ADD(call, "INFO", "default", "tls", "removed");
+    if (c->kind != CENSUS_CLUSTER)
+        return;
+    NET_CALL_ADD(call, "CLUSTER", "INFO");
+    NET_CALL_ADD(call, "CLUSTER", "GETSLOTMIGRATIONS");
+    if (!o->restricted)
+        NET_CALL_ADD(call, "CLUSTER", "MYID");
+    if (!o->restricted && (!n->is_member || is_out_of_touch(&n->row)))
+        NET_CALL_ADD(call, "CLUSTER", "NODES");
 }
 
 static void read_own_row(const struct census *c, struct census_node *n, struct slice nodes)
@@ -241,17 +234,6 @@ static bool find_twin(const struct census *c, struct slice nodes, struct net_end
     node_table_fini(t);
     free(t);
     return is_found;
-}
-
-/* Takes the last reply out of the call, because its position varies. */
-static void take_removals(struct census_node *n, struct net_call *call)
-{
-    struct answer *status = &call->replies.items[call->count - 1];
-
-    n->hides_removals = status->kind == ANSWER_ERROR && slice_starts(slice_str(answer_text(status)), "NOPERM");
-    buf_append_slice(&n->region_status, bulk_of(call, call->count - 1));
-    answer_free(status);
-    *status = (struct answer){.kind = ANSWER_NULL};
 }
 
 static void read_report(const struct census *c, const struct census_options *o, struct census_node *n, struct net_call *call)
@@ -322,8 +304,6 @@ static enum err ask_all(const struct admin *a, const struct census_options *o, s
         }
         if (next->error == ERR_CLOSED)
             e = net_call_result(next);
-        if (next->error == OK && asks_for_removals(c, o, &c->nodes[i]))
-            take_removals(&c->nodes[i], next);
         read_report(c, o, &c->nodes[i], next);
         net_call_fini(next++);
     }
@@ -336,7 +316,6 @@ static enum err ask_all(const struct admin *a, const struct census_options *o, s
 static void node_fini(struct census_node *n)
 {
     buf_free(&n->info);
-    buf_free(&n->region_status);
     answer_free(&n->migrations);
 }
 
@@ -415,7 +394,6 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
 {
     c->kind = census_kind_of(bulk_of(seed, ASK_INFO));
     c->is_rehearsal = info_text_is(bulk_of(seed, ASK_INFO), "region_rehearsal", "1");
-    c->has_regions = info_text_field(bulk_of(seed, ASK_INFO), "region_name").size > 0;
     c->nodes = xcalloc(t->count + o->candidate_count, sizeof *c->nodes);
     c->candidates = xcalloc(o->candidate_count + 1, sizeof *c->candidates);
     for (size_t i = 0; i < t->count; i++) {
@@ -437,7 +415,7 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
             c->seed = i;
     census_find_regions(c);
     census_make_inventory(c, t);
-    return o->removed_seed == CENSUS_SEED_REFUSED ? census_require_seed_is_member(c, NULL) : OK;
+    return o->takes_removed_seed ? OK : census_require_seed_is_member(c, NULL);
 }
 
 enum err census_take(const struct admin *a, const struct census_options *options, struct census **out)

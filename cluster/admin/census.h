@@ -8,24 +8,17 @@
 #include "cluster/admin/node_table.h"
 #include "cluster/plan/inventory.h"
 
-/* A removed node still lists its former cluster or group, and may even hear of new members. Only nodes with regions can tell. */
-enum census_removed_seed {
-    CENSUS_SEED_REFUSED,  /* the census fails, so that no job changes those nodes */
-    CENSUS_SEED_REPORTED, /* the caller asks census_require_seed_is_member */
-    CENSUS_SEED_TAKEN,    /* nobody is asked, because the caller only reads, or has its own rule */
-};
-
 struct census_options {
     const struct net_endpoint *seeds; /* the first of them that knows of slots names the members, or else the first that answers */
     size_t seed_count;
     const struct net_endpoint *candidates; /* further nodes, which need not be members yet */
     size_t candidate_count;
-    bool slot_bytes;        /* also ask the masters for the size of each slot */
-    bool restricted;        /* send only commands that the user of the nodes' own links may run */
-    bool active_only;       /* list the nodes of a standby region, but do not ask them */
-    bool crosses_rehearsal; /* a node in a rehearsal counts although the seed is in none, and the reverse */
-    enum census_removed_seed removed_seed;
-    msec_t timeout_ms; /* for silent nodes, which all wait side by side; 0 stands for CENSUS_TIMEOUT_MS */
+    bool slot_bytes;         /* also ask the masters for the size of each slot */
+    bool restricted;         /* send only commands that the user of the nodes' own links may run */
+    bool active_only;        /* list the nodes of a standby region, but do not ask them */
+    bool crosses_rehearsal;  /* a node in a rehearsal counts although the seed is in none, and the reverse */
+    bool takes_removed_seed; /* the caller only reads, or asks census_require_seed_is_member itself */
+    msec_t timeout_ms;       /* for silent nodes, which all wait side by side; 0 stands for CENSUS_TIMEOUT_MS */
 };
 
 enum { CENSUS_TIMEOUT_MS = 5000, CENSUS_FAILED_TIMEOUT_MS = 500 };
@@ -45,15 +38,12 @@ struct census_node {
     char ip[NET_HOST_SIZE];              /* the numeric address that answered */
     struct buf info;                     /* its INFO, followed by its CLUSTER INFO; see info_text.h */
     struct answer migrations;            /* its reply to CLUSTER GETSLOTMIGRATIONS */
-    struct buf region_status;            /* its reply to CLUSTER REGION STATUS, if it was asked for its removals */
-    bool hides_removals;                 /* the user may not run that command there */
     int64_t latency_us;
 };
 
 struct census {
     enum census_kind kind;
     bool is_rehearsal; /* the seed is in one */
-    bool has_regions;  /* the seed has the directive */
     struct inventory inventory;
     struct census_node *nodes; /* in the order of the inventory's nodes */
     size_t count;
@@ -98,7 +88,10 @@ double census_standby_lag(const struct census *c, const struct census_node *mast
 /* Fails if the seed has missed a promotion, a switchover or its own removal that another member knows of. */
 enum err census_require_current(const struct census *c) WARN_UNUSED;
 
-/* Fails if a node of this region has removed the seed, or will not tell. NULL stands for all regions. */
+/*
+ * Fails if a node of this region has removed the seed. NULL stands for all regions. A removed node still lists its former cluster or group,
+ * and may even hear of new members, so a command would change those. It does not fail if the seed has no region.
+ */
 enum err census_require_seed_is_member(const struct census *c, const char *region) WARN_UNUSED;
 
 /* Fails unless a member is in this region. NULL stands for all regions, here and in the next function. */

@@ -92,25 +92,19 @@ bool census_node_is_in(const struct census_node *n, const char *region)
 /* A node that has been removed itself may know of the seed's removal too, and is on the seed's side. */
 static bool has_removed(const struct census_node *n, const struct census_node *seed)
 {
-    const struct slice status = buf_slice(&n->region_status), removed = info_text_field(status, "removed_nodes");
+    const struct slice info = census_info(n), removed = info_text_field(info, "removed_nodes");
 
     if (seed->row.id[0] != '\0' && info_text_lists(removed, seed->row.id))
         return !info_text_lists(removed, n->row.id);
-    return seed->row.region[0] != '\0' && !info_text_is(status, "region", seed->row.region) && info_text_is(status, "role", "active") &&
-           info_text_is(status, "removed_standby", "1");
+    return info_text_is(info, "removed_standby", "1") && !info_text_is(info, "removed_by_region", seed->row.region);
 }
 
 enum err census_require_seed_is_member(const struct census *c, const char *region)
 {
     const struct census_node *seed = &c->nodes[c->seed];
 
-    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
-        if (!n->answered || n == seed || !census_node_is_in(n, region))
-            continue;
-        if (n->hides_removals)
-            return err_set(ERR_INVALID, "%s does not tell whether it has removed %s: allow your user to run CLUSTER REGION",
-                           NET_ENDPOINT_TEXT(&n->endpoint), NET_ENDPOINT_TEXT(&seed->endpoint));
-        if (!has_removed(n, seed))
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && seed->row.region[0] != '\0'; n++) {
+        if (!n->is_member || n == seed || !census_node_is_in(n, region) || !has_removed(n, seed))
             continue;
         if (info_text_is(census_info(seed), "region_role", "active")) /* two active regions need a decision first */
             TRY(census_require_current(c));

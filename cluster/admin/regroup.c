@@ -479,7 +479,7 @@ static bool is_applied(const struct change *c, const struct census *now, struct 
 
 static enum err await_list(const struct change *c)
 {
-    const struct census_options options = {.seeds = &c->master->endpoint, .seed_count = 1, .removed_seed = CENSUS_SEED_TAKEN};
+    const struct census_options options = {.seeds = &c->master->endpoint, .seed_count = 1, .takes_removed_seed = true};
     struct waiter w = {.admin = c->admin};
     char why[NET_CALL_PROBLEM_SIZE];
 

@@ -78,6 +78,9 @@ static inline bool region_generations_match(uint64_t a, uint64_t b)
     return a == b || (a <= 1 && b <= 1);
 }
 
+/* Appends the fields of INFO removed. */
+void region_print_removed(const struct cluster *c, struct buf *out);
+
 /* Why this node cannot take that name, or none (""), as its region now; NULL if it can. */
 const char *region_refuses_name(const struct cluster *c, const char *name);
 

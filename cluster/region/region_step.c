@@ -241,6 +241,12 @@ void region_report(struct cluster *c)
     region_add_action(c, (struct region_action){.status = copy});
 }
 
+void region_print_removed(const struct cluster *c, struct buf *out)
+{
+    buf_append_format(out, "removed_by_region:%s\r\n", region_active(c));
+    removal_print_status(c, out);
+}
+
 void region_held_slots(const struct cluster *c, uint8_t out[SLOT_BYTES])
 {
     holder_readable_slots(c, out);

@@ -97,5 +97,6 @@ void cluster_info_add(struct watch *w, struct node *n)
     watch_section_add(w, "cluster", section, n);
     watch_section_add(w, "slots", slots_section, n);
     watch_section_add(w, "region", region_info_write, n);
+    watch_section_add(w, "removed", region_info_write_removed, n);
     node_add_tick(n, region_info_tick, n);
 }

@@ -122,3 +122,16 @@ void region_info_write(void *node, struct buf *out)
     else
         write_lag(&lag, repl_standby_links(s->repl).online, out);
 }
+
+static void write_removed(void *out, struct cluster *core)
+{
+    region_print_removed(core, out);
+}
+
+void region_info_write_removed(void *node, struct buf *out)
+{
+    struct cluster_service *s = node_bus(node);
+
+    if (cluster_service_region(s).generation != 0)
+        cluster_service_read(s, write_removed, out);
+}

@@ -18,4 +18,7 @@ struct region_lag {
 void region_info_tick(void *node, msec_t now_ms);
 void region_info_write(void *node, struct buf *out);
 
+/* INFO removed. Unlike CLUSTER REGION STATUS, it needs no permission that could change the active region. */
+void region_info_write_removed(void *node, struct buf *out);
+
 #endif

@@ -54,7 +54,7 @@ static void take_census(const struct http_request *r, struct consultation *c, st
     nodes = node_admin_open(r->node, &login);
     nodes->admin.tls |= node_is_cluster(r->node) && config_bool(node_config(r->node), "tls-cluster"); /* as relay.c sends passwords */
     options.seeds = &nodes->self;
-    options.removed_seed = CENSUS_SEED_TAKEN;
+    options.takes_removed_seed = true;
     if (census_take(&nodes->admin, &options, &census) == OK) {
         c->admin = &nodes->admin;
         c->census = census;

@@ -249,10 +249,10 @@ static enum err follow(struct controller *c, const struct census *census, const 
 
 static enum err take_census(struct controller *c, const struct net_endpoint *seed, struct census **out)
 {
-    TRY(census_take(&c->admin,
-                    &(struct census_options){
-                        .seeds = seed, .seed_count = 1, .slot_bytes = true, .active_only = true, .removed_seed = CENSUS_SEED_TAKEN},
-                    out));
+    TRY(census_take(
+        &c->admin,
+        &(struct census_options){.seeds = seed, .seed_count = 1, .slot_bytes = true, .active_only = true, .takes_removed_seed = true},
+        out));
     judge_by_names(*out);
     return OK;
 }

@@ -128,6 +128,7 @@ static const struct {
     {"cairn", "Cairn", BY_DEFAULT, info_cairn},
     {"events", "Events", BY_NAME, NULL},
     {"history", "History", BY_NAME, NULL},
+    {"removed", "Removed", BY_NAME, NULL},
     {"slots", "Slots", BY_NAME, NULL},
     {"standby", "Standby", BY_NAME, NULL},
 };

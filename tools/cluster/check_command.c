@@ -36,7 +36,7 @@ enum err check_command(struct session *s, const struct arguments *a)
     enum err e;
 
     TRY(read_options(a, &options));
-    e = census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .removed_seed = CENSUS_SEED_TAKEN}, &census);
+    e = census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .takes_removed_seed = true}, &census);
     if (e == OK)
         e = findings_collect(&s->admin, census, &options, &findings);
     if (e == OK) {

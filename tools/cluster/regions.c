@@ -77,7 +77,7 @@ enum err regions_print_status(struct session *s)
 
     if (!first_has_role(s, "active,standby"))
         return OK;
-    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .removed_seed = CENSUS_SEED_TAKEN}, &c));
+    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .takes_removed_seed = true}, &c));
     findings_print_standby(c, &text);
     e = census_require_current(c);
     if (e == OK && text.size > 0)
@@ -237,7 +237,7 @@ static enum err refuse_rehearsal(const struct net_endpoint *node)
 static enum err survey(struct takeover *t)
 {
     const struct census_options options = {
-        .seeds = &t->member, .seed_count = 1, .crosses_rehearsal = true, .removed_seed = CENSUS_SEED_TAKEN, .timeout_ms = POLL_TIMEOUT_MS};
+        .seeds = &t->member, .seed_count = 1, .crosses_rehearsal = true, .takes_removed_seed = true, .timeout_ms = POLL_TIMEOUT_MS};
     struct census *c;
     enum err e = OK;
 
@@ -326,7 +326,7 @@ static enum err check_master(const struct takeover *t, const struct census_node 
 static enum err check_serving(const struct takeover *t)
 {
     const struct census_options options = {
-        .seeds = &t->member, .seed_count = 1, .active_only = true, .removed_seed = CENSUS_SEED_TAKEN, .timeout_ms = POLL_TIMEOUT_MS};
+        .seeds = &t->member, .seed_count = 1, .active_only = true, .takes_removed_seed = true, .timeout_ms = POLL_TIMEOUT_MS};
     unsigned slots = 0;
     struct census *c;
     enum err e = census_take(&t->session->admin, &options, &c);

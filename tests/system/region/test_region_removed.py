@@ -8,6 +8,8 @@ from harness.restore_verdicts import write
 from harness.runner import equal, test, true
 from harness.server import must, wait_until
 
+SLOTS_USER = "+cluster|nodes +cluster|migrateslots +cluster|getslotmigrations +cluster|cancelslotmigrations +info +cluster|repair"
+
 
 @test("removed standby nodes that an operator meets again become full members, and can take over", seconds=240)
 def met_again() -> None:
@@ -60,16 +62,6 @@ def change_group_through_removed_node() -> None:
         true("block the traffic" in text and "stop all" not in text, text)
 
 
-@test("the tool refuses to change a cluster with regions if its user cannot ask which nodes were removed")
-def hidden_removals() -> None:
-    with RegionCluster(shards=1) as r:
-        east, west = r.nodes
-        must(east, "ACL", "SETUSER", "default", "-cluster|region")
-        for command, *words in ("config", "set", "timeout", "777"), ("restart", "--command", "true"):
-            true("allow your user to run CLUSTER REGION" in (text := tool(command, west.address, *words, status=1)), text)
-        true("timeout" in tool("config", west.address, "get", "timeout"), "reading still works")
-
-
 @test("a job can remove the node that it was given, and no slot is moved through a node that was removed while it was down", seconds=240)
 def removed_active_node() -> None:
     with RegionCluster(shards=2, replicas=1) as r:
@@ -80,7 +72,11 @@ def removed_active_node() -> None:
         r.kill([stopped])
         tool("remove", first.address, stopped_id, "--copies", 1, "--force")
         r.start([stopped])
-        move = ("move", stopped.address, "--from", first.id, "--to", second.id, "--slots", 1)
+        for node in first, second, stopped:
+            must(node, "ACL", "SETUSER", "slots", "on", "nopass", *SLOTS_USER.split())
+        words = ("--from", first.id, "--to", second.id, "--slots", 1, "--user", "slots", "-a", "any")
+        tool("move", first.address, *words)
+        move = ("move", stopped.address, *words)
         true("has removed" in (text := tool(*move, status=1)), text)
         for node in first, second:
             node.pause()
