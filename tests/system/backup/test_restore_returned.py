@@ -1,5 +1,6 @@
 """A replica takes over and archives for a moment. Its former master then goes on, and has never been a replica in between."""
 import time
+from pathlib import Path
 
 from harness.cluster import Cluster
 from harness.in_sync import ask
@@ -71,10 +72,12 @@ def _() -> None:
 def _() -> None:
     with Cluster(2, create=False, **archiving(repository := Repository())) as cluster:
         old = replace_for_a_moment(cluster, repository)
-        old.options["archive-repository"] = None
-        must(old.start(), "CLUSTER", "BUMPEPOCH")
+        settings = (file := Path(old.configuration_file())).read_text()
+        file.write_text(settings + 'archive-repository ""\n')
+        equal(old.start().info("archive")["archive_enabled"], "0")
+        must(old, "CLUSTER", "BUMPEPOCH")
         old.stop()
-        old.options["archive-repository"] = repository.path
+        file.write_text(settings)
         check_latest(cluster, repository, old.start())
 
 
