@@ -6,6 +6,7 @@ import subprocess
 
 from harness.cluster import Cluster
 from harness.cluster_tool import PROGRAM, environment, run, tool
+from harness.in_sync import ask
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
 
@@ -106,3 +107,18 @@ def _() -> None:
         true("for a minute after forgetting it" in text.splitlines()[-1] and "tls-cluster" not in text, text)
         tool("add", others[0].address, spare.address)
         equal([len(c.table(node)) for node in c.nodes], [5] * 5)
+
+
+@test("remove says that a node which the cluster cannot reach has to be stopped, and works afterwards", seconds=120)
+def _() -> None:
+    with Cluster(3, create=False) as c:
+        create(c, shards=1)
+        master, _, replica = sorted(c.nodes, key=lambda n: (n.info("replication")["role"], n.port))
+        node_id = c.id_of(replica)
+        must(replica, "CONFIG", "SET", "cluster-secret", "x" * 40)  # so it hears no other node
+        wait_until(lambda: any(line.startswith(node_id) and "fail " in line for line in ask(master, "CLUSTER", "NODES").splitlines()),
+                   30, "the cluster has marked it as failed")
+        words = ("remove", master.address, node_id, "--copies", 2, "--timeout", 3)
+        true("repair its network, or stop it" in (text := tool(*words, status=1)), text)
+        replica.stop()
+        tool(*words)
