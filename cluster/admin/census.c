@@ -282,7 +282,11 @@ static void read_report(const struct census *c, const struct census_options *o, 
 
 static const char *why_not_asked(const struct census_options *o, const struct census_node *n)
 {
-    return n->endpoint.port == 0 ? "it has no address" : o->active_only && n->row.is_standby ? "it is in the standby region" : NULL;
+    const bool is_elsewhere = !n->row.is_myself && n->row.region[0] != '\0' && !census_node_is_in(n, o->region);
+
+    if (n->endpoint.port == 0)
+        return "it has no address";
+    return n->row.is_standby && (o->active_only || is_elsewhere) ? "it is in the standby region" : NULL;
 }
 
 static enum err ask_all(const struct admin *a, const struct census_options *o, struct census *c)

@@ -16,6 +16,7 @@ struct census_options {
     bool slot_bytes;         /* also ask the masters for the size of each slot */
     bool restricted;         /* send only commands that the user of the nodes' own links may run */
     bool active_only;        /* list the nodes of a standby region, but do not ask them */
+    const char *region;      /* the same for a standby region with another name; NULL: ask it */
     bool crosses_rehearsal;  /* a node in a rehearsal counts although the seed is in none, and the reverse */
     bool takes_removed_seed; /* the caller only reads, or asks census_require_seed_is_member itself */
     msec_t timeout_ms;       /* for silent nodes, which all wait side by side; 0 stands for CENSUS_TIMEOUT_MS */

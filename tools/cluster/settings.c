@@ -110,7 +110,7 @@ static int compare_addresses(const void *left, const void *right)
 enum err settings_read(struct session *s, const char *region, const struct option_list *directives, struct settings *out)
 {
     const struct census_options options = {
-        .seeds = &s->first, .seed_count = 1, .takes_removed_seed = true, .timeout_ms = SESSION_TIMEOUT_MS};
+        .seeds = &s->first, .seed_count = 1, .region = region, .takes_removed_seed = true, .timeout_ms = SESSION_TIMEOUT_MS};
     struct net_call *calls;
     size_t asked = 0;
 
