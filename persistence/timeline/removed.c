@@ -6,8 +6,8 @@
  * (1) Until the rival's first write, the removed master has all acknowledged writes anyway.
  * (2) A rival that lists it counts from its first write until it steps down or dies. No moment counts at which both have writes of their
  *     own, because nothing shows whose clients were the cluster's.
- * (3) If a rival dies without listing it, no later moment counts until the removed master is known to be a member again.
- * (4) If it has then forgotten the rival too, either may have been the removed one, and the rival's time does not count either.
+ * (3) If the rival dies, no later moment counts until the removed master is known to serve as a member.
+ * (4) If each has forgotten the other, either may have been the removed one, and the rival's time does not count either.
  */
 #include "persistence/timeline/removed.h"
 
@@ -47,7 +47,6 @@ static bool has_kept_slots(const struct catalog_run *rival, const struct catalog
     return kept != NULL && kept->epoch < first->epoch;
 }
 
-/* A master that still lists its successor, which has forgotten it, is the removed one, unless it has stepped down before that. */
 static bool is_rival(const struct catalog *c, const struct catalog_run *rival, const struct catalog_run *r)
 {
     const struct catalog_history *a = &c->histories[rival->history], *b = &c->histories[r->history];
@@ -56,7 +55,7 @@ static bool is_rival(const struct catalog *c, const struct catalog_run *rival, c
         return false;
     if (catalog_root(c, rival->history) != catalog_root(c, r->history)) /* another shard, or one that was restored in its place */
         return false;
-    return has_kept_slots(rival, r) && (rival->notes.stepped_down || !peers_knew(rival, r->notes.node) || peers_knew(r, rival->notes.node));
+    return has_kept_slots(rival, r);
 }
 
 /* Lowers *first_ms, where 0 stands for never, to the time of the run's first such write. */
@@ -177,24 +176,60 @@ static struct comeback comeback_find(const struct catalog *c, const struct catal
     return found;
 }
 
-/* Rule 2. */
+/* What shows that a master has gone on after the end of a rival that lists it. */
+struct sequel {
+    msec_t backup_ms, write_ms; /* the first of each; 0: there is none */
+    bool has_outlived;
+};
+
+static enum err sequel_find(const struct catalog *c, const struct catalog_run *r, msec_t ended_ms, struct sequel *out)
+{
+    const struct catalog_writes own = {.from = c->histories[r->history].fork, .after_ms = ended_ms, .without_expiries = true};
+    const struct catalog_backup *backup = backup_with(c, r, ended_ms);
+
+    *out = (struct sequel){.backup_ms = backup != NULL ? backup->manifest.time_ms : 0,
+                           .has_outlived = generations_outlives(c, c->histories[r->history].owner, line_reached_ms(c, r), ended_ms)};
+    return find_write(c, r, own, &out->write_ms);
+}
+
+/* Rule 3. The master may have been cut off until its first write or backup. */
+static void settle_death(const struct catalog *c, const struct sequel *s, msec_t ended_ms, struct catalog_run *r)
+{
+    r->returned_ms = s->write_ms != 0 && (s->backup_ms == 0 || s->write_ms < s->backup_ms) ? s->write_ms : s->backup_ms;
+    if (r->returned_ms == 0 && line_reached_ms(c, r) > r->run.reached_ms)
+        r->returned_ms = r->run.reached_ms + 1;
+    if (r->contested_ms == 0) {
+        r->contested_ms = ended_ms + 1;
+        r->contested_until_ms = INT64_MAX;
+    }
+}
+
+/* Rule 2. A rival that the master has forgotten counts only once it has ended, because a running one is the removed one. */
 static enum err settle_listed(const struct catalog *c, const struct absence *a, struct catalog_run *r)
 {
     const struct catalog_writes own = {.from = c->histories[r->history].fork, .without_expiries = true};
+    const bool stepped_down = a->last->notes.stepped_down, is_forgotten = !peers_knew(r, a->last->notes.node);
     const msec_t ended_ms = a->last->run.reached_ms;
+    struct sequel sequel = {.has_outlived = false};
     msec_t own_ms = 0;
+    bool both_wrote, has_died;
 
-    if (!a->last->notes.stepped_down && outbid_by_predecessor(c, r->history, INT64_MAX))
-        return OK;
     TRY(find_write(c, r, own, &own_ms));
+    TRY(stepped_down ? OK : sequel_find(c, r, ended_ms, &sequel));
+    both_wrote = own_ms != 0 && own_ms <= ended_ms && !a->was_unlisted;
+    /* If both take writes, one that comes after the rival's last round does not show that the rival has ended. */
+    has_died = sequel.has_outlived || sequel.backup_ms != 0 || (sequel.write_ms != 0 && (is_forgotten || !both_wrote));
+    if (!stepped_down && ((is_forgotten && !has_died) || outbid_by_predecessor(c, r->history, INT64_MAX)))
+        return OK;
     r->removed_ms = a->written_ms;
-    if (a->last->notes.stepped_down || own_ms > ended_ms ||
-        generations_outlives(c, c->histories[r->history].owner, line_reached_ms(c, r), ended_ms))
-        r->returned_ms = ended_ms + 1;
-    if (own_ms != 0 && !a->was_unlisted) {
+    if (both_wrote) {
         r->contested_ms = own_ms > r->removed_ms ? own_ms : r->removed_ms;
         r->contested_until_ms = was_reset(c, r) ? r->run.reached_ms : INT64_MAX;
     }
+    if (stepped_down)
+        r->returned_ms = ended_ms + 1;
+    else if (has_died)
+        settle_death(c, &sequel, ended_ms, r);
     return OK;
 }
 

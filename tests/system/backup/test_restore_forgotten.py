@@ -128,3 +128,29 @@ def _() -> None:
         old.stop()
         archived(forgotten)
         equal([keys(repository, f"--until={moment}") for moment in ("latest", "all")], ["{b}real"] * 2)
+
+
+@test("the time between a master's death and the first write of a replica that had taken over behind a cut is refused", seconds=120)
+def _() -> None:
+    with Cluster(3, **archiving(repository := Repository())) as cluster:
+        old, *others = cluster.nodes
+        cut_off = add_replica(cluster, old, cluster_node_timeout=3000, **archiving(repository))
+        repository.backup(old)
+        must(cut_off, "CONFIG", "SET", "cluster-secret", "x" * 40)  # so it hears no other node, once its links are renewed
+        wait_until(lambda: cluster.info(cut_off)["cluster_state"] == "fail", 30, "it is cut off")
+        wait_until(lambda: "disconnected" in ask(old, "CLUSTER", "NODES") or "fail" in ask(old, "CLUSTER", "NODES"), 30, "it is missed")
+        must(cut_off, "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: cut_off.info("archive")["archive_lag_seconds"] != "-1", 30, "it has begun to archive")
+        before = write(old, "lost")
+        archived(old)
+        old_id = cluster.id_of(old)
+        old.kill()
+        while_down = now()
+        must(cut_off, "CONFIG", "SET", "cluster-secret", "")
+        write(cut_off, "kept")
+        for _ in range(2):  # also when the old master is gone for good
+            archived(cut_off, *others)
+            refused(repository, CONTEST, f"--until={while_down}")
+            equal([keys(repository, f"--until={moment}") for moment in (before, "latest", "all")], ["{b}lost", "{b}kept", "{b}kept"])
+            for node in cut_off, *others:
+                must(node, "CLUSTER", "FORGET", old_id)
