@@ -257,6 +257,7 @@ static enum err run(struct rehearsal *r)
     if (r->region == NULL)
         return err_set(ERR_INVALID, "%s is not a standby node%s", NET_ENDPOINT_TEXT(&r->session->first),
                        r->begins ? ": name a node of the standby region" : ", and no node that answers is in a rehearsal");
+    TRY(census_require_seed_is_member(r->census, r->region));
     return r->begins ? begin(r) : end(r);
 }
 
@@ -271,7 +272,9 @@ enum err rehearse_command(struct session *s, const struct arguments *a)
     for (size_t i = 0; i < a->clients.count; i++)
         if (subnet_list_check(slice_str(a->clients.items[i])) != OK)
             return err_context(ERR_SYNTAX, "--clients");
-    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .crosses_rehearsal = true}, &c));
+    TRY(census_take(&s->admin,
+                    &(struct census_options){.seeds = &s->first, .seed_count = 1, .crosses_rehearsal = true, .takes_removed_seed = true},
+                    &c));
     r.census = c;
     e = run(&r);
     buf_free(&r.clients);

@@ -1,7 +1,7 @@
 """A removed node still runs. The tool does not change production through it, and an operator can take it back."""
 import time
 
-from harness.cluster_tool import tool
+from harness.cluster_tool import run, tool
 from harness.in_sync import ask
 from harness.regions import RegionCluster, RegionGroup, Regions
 from harness.restore_verdicts import write
@@ -35,10 +35,10 @@ def change_through_removed_node(r: Regions) -> None:
     tool("remove", r.east[0].address, "--region", "west")
     r.start(r.west)
     for command, *words in (("config", "set", "timeout", "777"), ("acl", "setuser", "stray"), ("secret", "generate"),
-                            ("remove", "--region", "west"), ("switchover", "--to", "west", "--yes"), ("restart", "--command", "true"),
-                            ("rehearse", "begin")):
+                            ("remove", "--region", "west"), ("switchover", "--to", "west", "--yes"), ("restart", "--command", "true")):
         true("has removed" in (text := tool(command, r.west[0].address, *words, status=1)), text)
     tool("config", r.west[0].address, "set", "timeout", 777, "--region", "west", "--no-save")
+    true("has removed" not in (text := run("rehearse", r.west[0].address, "end").stderr), text)  # it concerns only removed nodes
     equal(["777" in ask(node, "CONFIG", "GET", "timeout") for node in (r.east[0], r.west[0])], [False, True])
 
 
@@ -49,6 +49,8 @@ def change_cluster_through_removed_node() -> None:
         east, removed = r.nodes
         r.start([new := r.new_node("west")])
         tool("add", east.address, new.address, "--force")
+        wait_until(lambda: new.id in ask(removed, "INFO", "standby"), 30, "the removed node has heard of the new standby")
+        true("has removed" in (text := tool("rehearse", removed.address, "begin", status=1)), text)
         tool("switchover", east.address, "--to", "west", "--yes")
         wait_until(lambda: new.id in ask(removed, "CLUSTER", "NODES"), 30, "the removed node has heard of the new master")
         true("has removed" in (text := tool("config", removed.address, "set", "timeout", 9, "--region", "west", status=1)), text)
