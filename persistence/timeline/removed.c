@@ -167,11 +167,11 @@ static struct comeback comeback_find(const struct catalog *c, const struct catal
         else if (found.known_ms == 0 || time_ms < found.known_ms)
             found.known_ms = time_ms;
     }
-    if (backup == NULL)
+    if (backup == NULL || backup->manifest.time_ms <= found.unknown_ms ||
+        (found.known_ms != 0 && found.known_ms < backup->manifest.time_ms))
         return found;
-    /* The only shard has no witnesses. Its rival must be dead, and not merely between two rounds. */
-    if (found.known_ms != 0 ? backup->manifest.time_ms < found.known_ms && backup->manifest.time_ms > found.unknown_ms
-                            : found.unknown_ms == 0 && generations_outlives(c, backup->owner, r->run.reached_ms, rival->run.reached_ms))
+    /* The tool asks the other masters. The only shard has none, so its rival must be dead, and not merely between two rounds. */
+    if (backup->manifest.count > 1 || generations_outlives(c, backup->owner, r->run.reached_ms, rival->run.reached_ms))
         found.known_ms = backup->manifest.time_ms;
     return found;
 }

@@ -204,8 +204,10 @@ static void judge(const struct catalog *c, const struct line *lines, struct cata
     const bool is_of_one_replica = b->settings.is_replica && b->manifest.count == 1; /* otherwise the tool has let them catch up */
 
     for (size_t node = 0; node < b->manifest.count; node++) {
+        const struct catalog_run *run = c->histories[b->histories[node]].last_run;
         const msec_t replaced_ms = replaced_at(c, lines, b, node);
 
+        b->outdated |= run != NULL && catalog_is_removed_at(run, b->manifest.time_ms);
         if (replaced_ms != 0 && (b->replaced_ms == 0 || replaced_ms < b->replaced_ms))
             b->replaced_ms = replaced_ms;
         if (replaced_ms != 0 || b->manifest.count == 1)

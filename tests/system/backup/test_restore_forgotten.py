@@ -154,3 +154,16 @@ def _() -> None:
             equal([keys(repository, f"--until={moment}") for moment in (before, "latest", "all")], ["{b}lost", "{b}kept", "{b}kept"])
             for node in cut_off, *others:
                 must(node, "CLUSTER", "FORGET", old_id)
+
+
+@test("a backup through a forgotten, promoted replica fails, and does not become the latest", seconds=120)
+def _() -> None:
+    for shards, reason in (3, "do not know"), (1, "is not \"latest\""):
+        with Cluster(shards, create=shards > 1, **archiving(repository := Repository())) as cluster:
+            old, forgotten = forget_and_promote(cluster, repository)
+            write(old, "real")
+            repository.backup(old)
+            archived(old, forgotten)
+            true(reason in (text := repository.backup(forgotten, status=1)), text)
+            archived(old)
+            equal(keys(repository), "{b}real")

@@ -258,6 +258,37 @@ static enum err successors_check(struct backup *b)
     return OK;
 }
 
+/* For each node of the backup: how many of the others list it as a master with slots. */
+struct recognition {
+    const struct manifest *manifest;
+    size_t *counts;
+};
+
+static enum err recognition_add(void *recognition, const struct nodes_row *row)
+{
+    const struct recognition *r = recognition;
+
+    for (size_t i = 0; i < r->manifest->count && !row->myself && row->slots[0] != '\0'; i++)
+        r->counts[i] += strcmp(r->manifest->nodes[i].id, row->id) == 0;
+    return OK;
+}
+
+/* A replica that was removed or cut off can make itself a master with the greatest epoch, and still lists the others. */
+static enum err membership_check(struct backup *b)
+{
+    struct recognition r = {.manifest = &b->manifest, .counts = xcalloc(b->count, sizeof *r.counts)};
+    enum err e = OK;
+
+    for (size_t i = 0; i < b->count && e == OK; i++)
+        e = nodes_each(b->masters[i], &r, recognition_add);
+    for (size_t i = 0; i < b->count && e == OK; i++)
+        if (2 * r.counts[i] < b->count - 1)
+            e = err_set(ERR_BUSY, "most other masters do not know %s as a master: run the backup again, through another node",
+                        b->manifest.nodes[i].address);
+    free(r.counts);
+    return e;
+}
+
 static enum err take(struct backup *b)
 {
     TRY(ALL(b, links, "SNAPSHOT", "BEGIN"));
@@ -267,7 +298,8 @@ static enum err take(struct backup *b)
     if (!b->manifest.cluster || one_node)
         return OK;
     TRY(coverage_check(b));
-    return successors_check(b);
+    TRY(successors_check(b));
+    return membership_check(b);
 }
 
 /* ---- The files ---- */
