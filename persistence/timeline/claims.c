@@ -243,7 +243,7 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
             continue;
         }
         if (catalog_is_contested_at(r, c->time_ms))
-            lack_add(c->lacks, slot, LACK_NO_OWNER, LACK_CONTEST_TEXT);
+            lack_add(c->lacks, slot, LACK_GAP, LACK_CONTEST_TEXT);
         claim.since_ms = last->time_ms;
         claim.inherited = last->time_ms == changes->all[0].time_ms && catalog_began_with_slots(r);
         claim.epoch = cursor_epoch(at, last);

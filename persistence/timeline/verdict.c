@@ -180,7 +180,7 @@ static void find_by_node(struct judge *j, const struct question *q, size_t node,
     for (const struct catalog_run *r = j->catalog->runs; r != j->catalog->runs + j->catalog->run_count; r++)
         if (catalog_is_contested_at(r, q->until.time_ms) && r->run.reached_ms >= b->manifest.time_ms &&
             catalog_root(j->catalog, r->history) == catalog_root(j->catalog, history))
-            lack_add(j->lacks, LACK_ALL_SLOTS, LACK_NO_OWNER, LACK_CONTEST_TEXT);
+            lack_add(j->lacks, LACK_ALL_SLOTS, LACK_GAP, LACK_CONTEST_TEXT);
     new_start_check(j, q, history);
     source_aim(j, sources_add(out, &b->manifest, n), history, &q->until);
     takeover_check(j, b, node, history, out->all[out->count - 1].until.time_ms);

@@ -116,6 +116,7 @@ def _() -> None:
                     refused(repository, "two masters served", f"--until={until}")
                 else:
                     equal(keys(repository, f"--until={until}"), "a b")
+            equal("status:gap" in repository.run("verify", status=int(has_strays)), has_strays)
             repository.backup(old)
             must(old, "SET", "c", 1)
             archived(old)
