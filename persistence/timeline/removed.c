@@ -113,7 +113,7 @@ static const struct catalog_backup *backup_with(const struct catalog *c, const s
 
 static bool is_in_line(const struct catalog *c, const struct catalog_run *later, const struct catalog_run *r)
 {
-    return catalog_began_with_slots(later) && catalog_descends(c, later->history, r->history, &(lsn_t){0});
+    return (later == r || catalog_began_with_slots(later)) && catalog_descends(c, later->history, r->history, &(lsn_t){0});
 }
 
 /* Whether a run lists the other run's master, or a successor of it. That master may have been removed in the ordinary way since. */
@@ -143,6 +143,32 @@ static bool was_reset(const struct catalog *c, const struct catalog_run *r)
     return false;
 }
 
+/* Until when a run of another shard has listed the cluster's nodes; 0 for any other run. */
+static msec_t witness_time(const struct catalog *c, const struct catalog_run *other, const struct catalog_run *r)
+{
+    const bool is_witness = c->histories[other->history].owner == c->histories[r->history].owner && other->notes.changes.count > 0 &&
+                            catalog_root(c, other->history) != catalog_root(c, r->history);
+
+    return is_witness ? peers_time(other) : 0;
+}
+
+/* Whether the latest word of the other shards is that the cluster has gone on with the rival, and without that master. */
+static bool is_disowned(const struct catalog *c, const struct catalog_run *rival, const struct catalog_run *r)
+{
+    const struct catalog_run *latest = NULL;
+    msec_t latest_ms = c->histories[r->history].started_ms;
+
+    for (const struct catalog_run *other = c->runs; other != c->runs + c->run_count; other++) {
+        const msec_t time_ms = witness_time(c, other, r);
+
+        if (time_ms > latest_ms) {
+            latest = other;
+            latest_ms = time_ms;
+        }
+    }
+    return latest != NULL && knew_line(c, latest, rival) && !knew_line(c, latest, r);
+}
+
 /* What the repository shows of a master after its last rival has died without hearing of it again. */
 struct comeback {
     msec_t known_ms;   /* it had been met again by then; 0: nothing shows that */
@@ -156,9 +182,7 @@ static struct comeback comeback_find(const struct catalog *c, const struct catal
     struct comeback found = {.known_ms = 0};
 
     for (const struct catalog_run *other = c->runs; other != c->runs + c->run_count; other++) {
-        const bool is_witness = c->histories[other->history].owner == c->histories[r->history].owner && other->notes.changes.count > 0 &&
-                                catalog_root(c, other->history) != catalog_root(c, r->history);
-        const msec_t time_ms = is_witness ? peers_time(other) : 0;
+        const msec_t time_ms = witness_time(c, other, r);
 
         if (time_ms <= rival->run.reached_ms)
             continue;
@@ -240,7 +264,7 @@ static void settle_unlisted(const struct catalog *c, const struct absence *a, st
     const struct comeback back = r->run.reached_ms > ended_ms ? comeback_find(c, a->last, r) : (struct comeback){.known_ms = 0};
 
     if (back.known_ms == 0) {
-        if (a->is_one_sided)
+        if (a->is_one_sided || is_disowned(c, a->last, r))
             r->removed_ms = a->written_ms != 0 ? a->written_ms : r->run.reached_ms + 1;
         return;
     }

@@ -1,4 +1,6 @@
 """A replica is forgotten and makes itself a master, while the real master goes on. Later it is met again, or is reset."""
+import re
+
 from harness.cluster import Cluster
 from harness.in_sync import ask
 from harness.moving_replicas import add_replica
@@ -6,7 +8,7 @@ from harness.replicas import wait_linked
 from harness.restore_verdicts import keys, refused
 from harness.restoring import now
 from harness.runner import equal, test, true
-from harness.server import Server, must, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
 
 CONTEST = "two masters served"
@@ -158,12 +160,46 @@ def _() -> None:
 
 @test("a backup through a forgotten, promoted replica fails, and does not become the latest", seconds=120)
 def _() -> None:
-    for shards, reason in (3, "do not know"), (1, "is not \"latest\""):
-        with Cluster(shards, create=shards > 1, **archiving(repository := Repository())) as cluster:
-            old, forgotten = forget_and_promote(cluster, repository)
-            write(old, "real")
-            repository.backup(old)
-            archived(old, forgotten)
-            true(reason in (text := repository.backup(forgotten, status=1)), text)
-            archived(old)
-            equal(keys(repository), "{b}real")
+    with Cluster(3, **archiving(repository := Repository())) as cluster:
+        old, forgotten = forget_and_promote(cluster, repository)
+        write(old, "real")
+        repository.backup(old)
+        archived(old, forgotten)
+        true("do not know" in (text := repository.backup(forgotten, status=1)), text)
+        archived(old)
+        equal(keys(repository), "{b}real")
+
+
+@test("with one shard, the backup of a forgotten, promoted replica has an owner of its own, and the operator must choose", seconds=120)
+def _() -> None:
+    with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
+        old, forgotten = forget_and_promote(cluster, repository)
+        write(old, "real")
+        repository.backup(old)
+        archived(old, forgotten)
+        repository.backup(forgotten)
+        text = repository.run("export", "latest", temporary_folder() + "/dump.rdb", status=1)
+        owner = re.findall(rf"--owner (\w+) +cluster at 127.0.0.1:{old.port},", text)[0]
+        equal(keys(repository, f"--owner={owner}"), "{b}real")
+
+
+@test("the real master keeps its time after it has handed over and has been removed too", seconds=120)
+def _() -> None:
+    with Cluster(3, **archiving(repository := Repository())) as cluster:
+        others = cluster.nodes[1:]
+        old, forgotten = forget_and_promote(cluster, repository)
+        cluster.nodes.remove(forgotten)
+        with forgotten:
+            successor = add_replica(cluster, old, cluster_node_timeout=3000, **archiving(repository))
+            write(forgotten, "stray")
+            before = write(old, "real")
+            must(successor, "CLUSTER", "FAILOVER")
+            wait_linked(old)
+            old_id = cluster.id_of(old)
+            old.stop()
+            for node in successor, forgotten, *others:
+                wait_until(lambda: ask(node, "CLUSTER", "FORGET", old_id) == "OK", 30, "it forgets the old master")
+            write(successor, "later")
+            forgotten.stop()
+            archived(successor, *others)  # only a later round of theirs shows that the forgotten node is of the same cluster
+        equal([keys(repository, f"--until={moment}") for moment in (before, "latest")], ["{b}real", "{b}later {b}real"])
