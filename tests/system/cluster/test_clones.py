@@ -12,6 +12,7 @@ from harness.in_sync import Appender, ask, field, wait_field, wait_in_sync
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
 from harness.sick_disk import SickDisk
+from harness.snapshots import Repository
 
 
 @test("clones of a running master and of its replica take no write, and can be added only after a reset")
@@ -26,6 +27,7 @@ def clones() -> None:
                 clone.restart(kill=True)
                 true("CLUSTER RESET HARD" in ask(clone, "GET", "numbers"), "the clone refuses clients, and names the remedy")
                 true("data directory is a copy" in tool("add", master.address, clone.address, status=1), "add names the cause")
+                true("is a copy" in (text := Repository().backup(clone, status=1)), text)
                 true(clone.address not in ask(master, "CLUSTER", "NODES"), "no client is sent to the clone")
                 equal((field(master, "sync_term"), field(master, "sync_members")), (term, "2"))
                 must(clone, "CLUSTER", "RESET", "HARD")

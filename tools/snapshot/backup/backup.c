@@ -82,9 +82,10 @@ static enum err check_not_importing(const struct cluster_master *m)
 static enum err connect_masters(struct backup *b, struct link *seed)
 {
     struct cluster_masters m;
-    enum err e = nodes_all_masters(seed, &asked, &m);
+    enum err e = OK;
 
-    TRY(e);
+    TRY(nodes_refuse_copy(seed));
+    TRY(nodes_all_masters(seed, &asked, &m));
     for (size_t i = 0; i < m.count && e == OK; i++)
         e = m.masters[i].has_slots ? OK : check_not_importing(&m.masters[i]);
     nodes_free(&m);

@@ -94,6 +94,17 @@ enum err nodes_in_cluster(struct link *l, bool *out)
     return OK;
 }
 
+enum err nodes_refuse_copy(struct link *l)
+{
+    struct answer r;
+    bool is_copy;
+
+    TRY(link_ask(l, &r, "INFO", "replication"));
+    is_copy = strstr(answer_text(&r), "\nnode_identity:copy\r") != NULL;
+    answer_free(&r);
+    return is_copy ? err_set(ERR_INVALID, "the data directory of %s is a copy of another node's: name a member", link_address(l)) : OK;
+}
+
 static enum err nodes_choose(struct link *l, const struct choice *c, struct cluster_masters *out)
 {
     struct cluster_masters m = {.count = 0};

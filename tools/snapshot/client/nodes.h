@@ -37,6 +37,9 @@ bool nodes_address_parse(const char *text, const struct link_options *asked, str
 /* Is the node one of a cluster? */
 enum err nodes_in_cluster(struct link *l, bool *out) WARN_UNUSED;
 
+/* Fails if the node knows that it is a clone, whose list of nodes is not the cluster's. */
+enum err nodes_refuse_copy(struct link *l) WARN_UNUSED;
+
 /* In the order of their slots, whichever node is asked. ERR_INVALID: no cluster; or slots belong to a node that has failed. */
 enum err nodes_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out) WARN_UNUSED;
 /* Also those without slots, unless they have failed. */
