@@ -107,7 +107,8 @@ static enum err list_cluster(const struct admin *a, const struct census_options 
     struct node_row *myself;
     enum err e;
 
-    NET_CALL_ADD(&call, "CLUSTER", "SHARDS");
+    if (!o->only_members)
+        NET_CALL_ADD(&call, "CLUSTER", "SHARDS");
     if (!o->restricted && census_doubts_promotion(bulk_of(seed, ASK_INFO)))
         NET_CALL_ADD(&call, "CLUSTER", "REGION", "NODES");
     else if (!o->restricted)
@@ -115,8 +116,8 @@ static enum err list_cluster(const struct admin *a, const struct census_options 
     if (has_region)
         NET_CALL_ADD(&call, "INFO", "standby");
     a->call(a->context, &call, 1);
-    e = o->restricted ? OK : node_table_read_nodes(t, bulk_of(&call, 1));
-    if (e == OK)
+    e = o->restricted ? OK : node_table_read_nodes(t, bulk_of(&call, o->only_members ? 0 : 1));
+    if (e == OK && !o->only_members)
         e = node_table_read_shards(t, net_call_reply(&call, 0), a->tls);
     if (e == OK && t->count == 0)
         e = net_call_result(&call);
@@ -191,7 +192,7 @@ static void prepare(const struct census *c, const struct census_options *o, cons
         NET_CALL_ADD(call, "INFO", "default", "tls", "removed", "slots");
     else
         NET_CALL_ADD(call, "INFO", "default", "tls", "removed");
-    if (c->kind != CENSUS_CLUSTER)
+    if (c->kind != CENSUS_CLUSTER || o->only_members)
         return;
     NET_CALL_ADD(call, "CLUSTER", "INFO");
     NET_CALL_ADD(call, "CLUSTER", "GETSLOTMIGRATIONS");
@@ -419,7 +420,7 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
             c->seed = i;
     census_find_regions(c);
     census_make_inventory(c, t);
-    return o->takes_removed_seed ? OK : census_require_seed_is_member(c, NULL);
+    return o->takes_removed_seed ? OK : census_require_seed_is_member(a, c, NULL);
 }
 
 enum err census_take(const struct admin *a, const struct census_options *options, struct census **out)

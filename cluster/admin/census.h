@@ -15,6 +15,7 @@ struct census_options {
     size_t candidate_count;
     bool slot_bytes;         /* also ask the masters for the size of each slot */
     bool restricted;         /* send only commands that the user of the nodes' own links may run */
+    bool only_members;       /* send only INFO and CLUSTER NODES, which a user for slot moves may run */
     bool active_only;        /* list the nodes of a standby region, but do not ask them */
     const char *region;      /* the same for a standby region with another name; NULL: ask it */
     bool crosses_rehearsal;  /* a node in a rehearsal counts although the seed is in none, and the reverse */
@@ -91,9 +92,9 @@ enum err census_require_current(const struct census *c) WARN_UNUSED;
 
 /*
  * Fails if a node of this region has removed the seed. NULL stands for all regions. A removed node still lists its former cluster or group,
- * and may even hear of new members, so a command would change those. It does not fail if the seed has no region.
+ * and may even hear of new members, so a command would change those. Without regions, it asks members for CLUSTER NODES.
  */
-enum err census_require_seed_is_member(const struct census *c, const char *region) WARN_UNUSED;
+enum err census_require_seed_is_member(const struct admin *a, const struct census *c, const char *region) WARN_UNUSED;
 
 /* Fails unless a member is in this region. NULL stands for all regions, here and in the next function. */
 enum err census_require_region(const struct census *c, const char *region) WARN_UNUSED;

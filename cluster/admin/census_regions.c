@@ -89,31 +89,6 @@ bool census_node_is_in(const struct census_node *n, const char *region)
     return region == NULL || (region[0] != '\0' && strcmp(n->row.region, region) == 0);
 }
 
-/* A node that has been removed itself may know of the seed's removal too, and is on the seed's side. */
-static bool has_removed(const struct census_node *n, const struct census_node *seed)
-{
-    const struct slice info = census_info(n), removed = info_text_field(info, "removed_nodes");
-
-    if (seed->row.id[0] != '\0' && info_text_lists(removed, seed->row.id))
-        return !info_text_lists(removed, n->row.id);
-    return info_text_is(info, "removed_standby", "1") && !info_text_is(info, "removed_by_region", seed->row.region);
-}
-
-enum err census_require_seed_is_member(const struct census *c, const char *region)
-{
-    const struct census_node *seed = &c->nodes[c->seed];
-
-    for (const struct census_node *n = c->nodes; n < c->nodes + c->count && seed->row.region[0] != '\0'; n++) {
-        if (!n->is_member || n == seed || !census_node_is_in(n, region) || !has_removed(n, seed))
-            continue;
-        if (info_text_is(census_info(seed), "region_role", "active")) /* two active regions need a decision first */
-            TRY(census_require_current(c));
-        return err_set(ERR_INVALID, "%s is in a %s that has removed %s: name one of its members to change it",
-                       NET_ENDPOINT_TEXT(&n->endpoint), c->kind == CENSUS_GROUP ? "group" : "cluster", NET_ENDPOINT_TEXT(&seed->endpoint));
-    }
-    return OK;
-}
-
 enum err census_require_region(const struct census *c, const char *region)
 {
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++)

@@ -132,6 +132,6 @@ void region_info_write_removed(void *node, struct buf *out)
 {
     struct cluster_service *s = node_bus(node);
 
-    if (cluster_service_region(s).generation != 0)
+    if (s != NULL && (cluster_service_region(s).generation != 0 || node_is_group(node)))
         cluster_service_read(s, write_removed, out);
 }

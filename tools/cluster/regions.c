@@ -41,41 +41,45 @@ static const char *printable(struct slice text, char out[TEXT_SIZE])
 
 /* ---- For other commands ---- */
 
-static bool first_has_role(struct session *s, const char *roles)
+/* The role is empty without regions. Returns false if the user may not run INFO. */
+static bool read_first_role(struct session *s, char role[TEXT_SIZE])
 {
     struct answer info = {0};
-    const bool has = ADMIN_ASK(&s->admin, &s->first, &info, "INFO", "region") == OK &&
-                     info_text_lists(slice_str(roles), PRINTABLE(info_text_field(buf_slice(&info.text), "region_role")));
+    const bool has_answered = ADMIN_ASK(&s->admin, &s->first, &info, "INFO", "region") == OK;
 
+    printable(info_text_field(buf_slice(&info.text), "region_role"), role);
     answer_free(&info);
-    return has;
+    return has_answered;
 }
 
 enum err regions_require_active(struct session *s)
 {
+    const struct census_options options = {.seeds = &s->first, .seed_count = 1, .only_members = true, .active_only = true};
     size_t active = 0, answering = 0;
     struct census *c;
+    char role[TEXT_SIZE];
 
-    if (first_has_role(s, "standby"))
-        return err_set(ERR_INVALID, "%s is in the standby region: name a node of the active one", NET_ENDPOINT_TEXT(&s->first));
-    if (!first_has_role(s, "active"))
+    if (!read_first_role(s, role))
         return OK;
-    TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .active_only = true}, &c));
+    if (strcmp(role, "standby") == 0)
+        return err_set(ERR_INVALID, "%s is in the standby region: name a node of the active one", NET_ENDPOINT_TEXT(&s->first));
+    TRY(census_take(&s->admin, &options, &c));
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
         active += !n->row.is_standby;
         answering += n->answered;
     }
     census_free(c);
-    return active == 1 || answering > 1 ? OK : err_set(ERR_IO, "no other node of the active region answers");
+    return strcmp(role, "active") != 0 || active == 1 || answering > 1 ? OK : err_set(ERR_IO, "no other node of the active region answers");
 }
 
 enum err regions_print_status(struct session *s)
 {
     struct buf text = {0};
     struct census *c;
+    char role[TEXT_SIZE];
     enum err e;
 
-    if (!first_has_role(s, "active,standby"))
+    if (!read_first_role(s, role) || !info_text_lists(SLICE_LITERAL("active,standby"), role))
         return OK;
     TRY(census_take(&s->admin, &(struct census_options){.seeds = &s->first, .seed_count = 1, .takes_removed_seed = true}, &c));
     findings_print_standby(c, &text);

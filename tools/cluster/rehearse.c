@@ -257,7 +257,7 @@ static enum err run(struct rehearsal *r)
     if (r->region == NULL)
         return err_set(ERR_INVALID, "%s is not a standby node%s", NET_ENDPOINT_TEXT(&r->session->first),
                        r->begins ? ": name a node of the standby region" : ", and no node that answers is in a rehearsal");
-    TRY(census_require_seed_is_member(r->census, r->region));
+    TRY(census_require_seed_is_member(&r->session->admin, r->census, r->region));
     return r->begins ? begin(r) : end(r);
 }
 

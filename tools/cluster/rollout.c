@@ -155,7 +155,7 @@ enum err rollout_prepare(struct rollout *r)
     if (!settings_are_complete(all))
         return err_set(ERR_IO, "every node must take part: bring the missing nodes back, or replace or remove them%s",
                        has_standby && r->arguments->region == NULL ? "; --region changes only one region" : "");
-    TRY(census_require_seed_is_member(all->census, r->arguments->region));
+    TRY(census_require_seed_is_member(&r->session->admin, all->census, r->arguments->region));
     if (all->wanted < all->census->count && (r->changes[SETTING_USER] || r->changes_logins))
         session_complain("warning: repeat this for the other region, because the regions log in to each other and serve the same users");
     if (all->census->kind == CENSUS_SINGLE && (info_text_number(info, "connected_slaves") > 0 || !info_text_is(info, "role", "master")))
