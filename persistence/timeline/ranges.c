@@ -197,6 +197,16 @@ static enum err interval_check(struct end_check *k, msec_t next_ms)
     return is_usual_end(k->catalog, k->owner, &k->end) ? ERR_AGAIN : err_set(ERR_NOT_FOUND, "%s", v.lacks.reason);
 }
 
+/* A backup does not end the time of two masters, but that shows only when the second one archives again. */
+static bool may_contest_again(const struct catalog *c, size_t owner)
+{
+    for (const struct catalog_run *r = c->runs; r != c->runs + c->run_count; r++)
+        if (c->histories[r->history].owner == owner && catalog_is_contested_at(r, r->run.reached_ms) &&
+            c->owners[owner].seen_ms - r->run.reached_ms < catalog_interval_ms(c, owner) + LATE_MS)
+            return true;
+    return false;
+}
+
 static enum err end_check(const struct catalog *c, size_t owner, msec_t handover_ms, bool *settled)
 {
     struct end_check k = {c, owner, handover_ms, judge_new(c, owner), .end.to_ms = c->owners[owner].seen_ms, .settled = true};
@@ -209,7 +219,7 @@ static enum err end_check(const struct catalog *c, size_t owner, msec_t handover
     }
     free(moments);
     judge_free(k.judge);
-    *settled = k.settled;
+    *settled = k.settled && !may_contest_again(c, owner);
     return e == ERR_AGAIN ? OK : e;
 }
 

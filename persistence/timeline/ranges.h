@@ -33,7 +33,7 @@ enum err ranges_check_present(const struct catalog *c, size_t owner) WARN_UNUSED
 
 /*
  * The same for a running master, which gives the successor of another one a few seconds to show up in the archive. *settled is false
- * meanwhile, so that the caller asks again soon.
+ * meanwhile, and while a second master of a shard may still be running, so that the caller asks again soon.
  */
 enum err ranges_check_running(const struct catalog *c, size_t owner, bool *settled) WARN_UNUSED;
 

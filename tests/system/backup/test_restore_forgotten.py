@@ -5,7 +5,7 @@ from harness.cluster import Cluster
 from harness.in_sync import ask
 from harness.moving_replicas import add_replica
 from harness.replicas import wait_linked
-from harness.restore_verdicts import keys, refused
+from harness.restore_verdicts import keys, refused, wait_restorable
 from harness.restoring import now
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
@@ -29,6 +29,19 @@ def forget_and_promote(cluster: Cluster, repository: Repository) -> tuple[Server
     must(forgotten.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
     archived(forgotten)
     return masters[0], forgotten
+
+
+def cut_off_and_promote(cluster: Cluster, repository: Repository) -> Server:
+    """Returns a replica of the first master that has taken over behind a cut."""
+    old = cluster.nodes[0]
+    cut_off = add_replica(cluster, old, cluster_node_timeout=3000, **archiving(repository))
+    repository.backup(old)
+    must(cut_off, "CONFIG", "SET", "cluster-secret", "x" * 40)  # so it hears no other node, once its links are renewed
+    wait_until(lambda: cluster.info(cut_off)["cluster_state"] == "fail", 30, "it is cut off")
+    wait_until(lambda: "disconnected" in ask(old, "CLUSTER", "NODES") or "fail" in ask(old, "CLUSTER", "NODES"), 30, "it is missed")
+    must(cut_off, "CLUSTER", "FAILOVER", "TAKEOVER")
+    wait_until(lambda: cut_off.info("archive")["archive_lag_seconds"] != "-1", 30, "it has begun to archive")
+    return cut_off
 
 
 def write(master: Server, name: str) -> str:
@@ -136,13 +149,7 @@ def _() -> None:
 def _() -> None:
     with Cluster(3, **archiving(repository := Repository())) as cluster:
         old, *others = cluster.nodes
-        cut_off = add_replica(cluster, old, cluster_node_timeout=3000, **archiving(repository))
-        repository.backup(old)
-        must(cut_off, "CONFIG", "SET", "cluster-secret", "x" * 40)  # so it hears no other node, once its links are renewed
-        wait_until(lambda: cluster.info(cut_off)["cluster_state"] == "fail", 30, "it is cut off")
-        wait_until(lambda: "disconnected" in ask(old, "CLUSTER", "NODES") or "fail" in ask(old, "CLUSTER", "NODES"), 30, "it is missed")
-        must(cut_off, "CLUSTER", "FAILOVER", "TAKEOVER")
-        wait_until(lambda: cut_off.info("archive")["archive_lag_seconds"] != "-1", 30, "it has begun to archive")
+        cut_off = cut_off_and_promote(cluster, repository)
         before = write(old, "lost")
         archived(old)
         old_id = cluster.id_of(old)
@@ -203,3 +210,16 @@ def _() -> None:
             forgotten.stop()
             archived(successor, *others)  # only a later round of theirs shows that the forgotten node is of the same cluster
         equal([keys(repository, f"--until={moment}") for moment in (before, "latest")], ["{b}real", "{b}later {b}real"])
+
+
+@test("the real master reports a gap that a backup has not ended, because its cut-off replica still archives as a master", seconds=120)
+def _() -> None:
+    with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
+        must(old := cluster.nodes[0], "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        cut_off = cut_off_and_promote(cluster, repository)
+        write(cut_off, "stray")
+        write(old, "real")
+        archived(old, cut_off)
+        must(cut_off, "CONFIG", "SET", "archive-interval", 4)  # so the check after the backup sees no later round of it
+        repository.backup(old)
+        wait_restorable(old, "0")
