@@ -97,12 +97,14 @@ static enum err ask_opinions(const struct admin *a, const struct census *c, stru
     }
     free(t);
     free(calls);
-    return has_reply ? OK : e;
+    return has_reply || e == OK ? OK : e == ERR_CLOSED ? e : ERR_IO; /* a running job tries again */
 }
 
 static bool can_be_asked(const struct census *c, size_t node)
 {
-    return node != c->seed && c->nodes[node].is_member && c->nodes[node].answered;
+    const struct census_node *n = &c->nodes[node];
+
+    return node != c->seed && n->is_member && n->answered && !info_text_is(census_info(n), "loading", "1");
 }
 
 /* Rule 2. The nodes' own roles count, because one of the seed's former replicas may be the real master. */
