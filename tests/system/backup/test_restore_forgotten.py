@@ -9,7 +9,7 @@ from harness.restore_verdicts import keys, refused, wait_restorable
 from harness.restoring import now
 from harness.runner import equal, test, true
 from harness.server import Server, must, temporary_folder, wait_until
-from harness.snapshots import Repository, archived, archiving
+from harness.snapshots import Repository, archived, archiving, set_interval
 
 CONTEST = "two masters served"
 
@@ -177,13 +177,18 @@ def _() -> None:
         equal(keys(repository), "{b}real")
 
 
-@test("with one shard, the backup of a forgotten, promoted replica has an owner of its own, and the operator must choose", seconds=120)
+@test("with one shard, the backup of a forgotten, promoted replica is outdated, or the operator must choose between two owners", seconds=120)
 def _() -> None:
     with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
         old, forgotten = forget_and_promote(cluster, repository)
         write(old, "real")
         repository.backup(old)
-        archived(old, forgotten)
+        set_interval(forgotten, 3600)
+        archived(old)
+        true('is not "latest"' in (text := repository.backup(forgotten, status=1)), text)
+        old.stop()
+        set_interval(forgotten, 1)
+        archived(forgotten)  # nothing shows any more that the two are of one cluster
         repository.backup(forgotten)
         text = repository.run("export", "latest", temporary_folder() + "/dump.rdb", status=1)
         owner = re.findall(rf"--owner (\w+) +cluster at 127.0.0.1:{old.port},", text)[0]

@@ -27,6 +27,8 @@ def replace_for_a_moment(cluster: Cluster, repository: Repository) -> Server:
         wait_until(lambda: c.command("CLUSTER", "REPLICATE", cluster.id_of(old))[0] == "+", 30, "the replica knows its master")
     wait_linked(brief)
     cluster.wait_ok()
+    for node in old, brief:
+        wait_until(lambda: int(cluster.info(node)["cluster_current_epoch"]) == len(cluster.nodes), 30, "it has heard the highest epoch")
     repository.backup(old)
     must(old, "SET", "a", 1)
     for node in old, *cluster.nodes[2:]:
