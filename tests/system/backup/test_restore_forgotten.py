@@ -3,7 +3,7 @@ import re
 
 from harness.cluster import Cluster
 from harness.in_sync import ask
-from harness.moving_replicas import add_replica
+from harness.moving_replicas import add_replica, forget_stopped
 from harness.replicas import wait_linked
 from harness.restore_verdicts import keys, refused, wait_restorable
 from harness.restoring import now
@@ -22,10 +22,7 @@ def forget_and_promote(cluster: Cluster, repository: Repository) -> tuple[Server
         cluster.wait_ok()
     forgotten = add_replica(cluster, masters[0], cluster_node_timeout=3000, **archiving(repository))
     repository.backup(masters[0])
-    node_id = cluster.id_of(forgotten)
-    forgotten.stop()
-    for node in masters:
-        must(node, "CLUSTER", "FORGET", node_id)
+    forget_stopped(cluster, forgotten)
     must(forgotten.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
     archived(forgotten)
     return masters[0], forgotten

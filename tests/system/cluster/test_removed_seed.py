@@ -3,7 +3,7 @@ from harness.cluster import Cluster
 from harness.cluster_tool import tool
 from harness.group import Group
 from harness.in_sync import ask
-from harness.moving_replicas import add_replica
+from harness.moving_replicas import add_replica, forget_stopped
 from harness.runner import equal, test, true
 from harness.server import Server, must, wait_until
 
@@ -22,10 +22,7 @@ def removed_replica() -> None:
     with Cluster(3) as cluster:
         first, second, third = members = list(cluster.nodes)
         removed = add_replica(cluster, first)
-        node_id = cluster.id_of(removed)
-        removed.stop()
-        for node in members:
-            must(node, "CLUSTER", "FORGET", node_id)
+        forget_stopped(cluster, removed)
         removed.start()
         jobs = ("move", "--from", second.address, "--to", third.address, "--slots", 3), ("remove", third.address, "--force")
         changes_nothing(removed, members, *jobs)

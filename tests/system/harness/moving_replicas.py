@@ -1,4 +1,5 @@
 """moving_replicas.py - one known slot that moves between masters with replicas, in a cluster that never fails over by itself."""
+from pathlib import Path
 from typing import Any
 
 from harness.cluster import Cluster
@@ -18,6 +19,16 @@ def add_replica(cluster: Cluster, master: Server, **options: Any) -> Server:
     wait_linked(replica)
     cluster.wait_ok()
     return replica
+
+
+def forget_stopped(cluster: Cluster, node: Server) -> None:
+    """Stops the node, and lets the others forget it. A MEET that it has not finished would be repeated when it starts again."""
+    node_id = cluster.id_of(node)
+    wait_until(lambda: " meet-" not in Path(node.folder, "nodes.conf").read_text(), 30, "its MEETs are finished")
+    node.stop()
+    for other in cluster.nodes:
+        if other is not node:
+            must(other, "CLUSTER", "FORGET", node_id)
 
 
 def open_slot(cluster: Cluster, source: Server, target: Server) -> None:
