@@ -14,13 +14,13 @@ from harness.snapshots import Repository, archived, archiving, set_interval
 CONTEST = "two masters served"
 
 
-def forget_and_promote(cluster: Cluster, repository: Repository) -> tuple[Server, Server]:
-    """Returns the master of the keys {b}, and its forgotten replica."""
+def forget_and_promote(cluster: Cluster, repository: Repository, timeout_ms: int = 3000) -> tuple[Server, Server]:
+    """Returns the master of the keys {b}, and its forgotten replica. With several shards, that one serves only for its node timeout."""
     masters: list[Server] = list(cluster.nodes)
     if len(masters) == 1:
         must(masters[0], "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         cluster.wait_ok()
-    forgotten = add_replica(cluster, masters[0], cluster_node_timeout=3000, **archiving(repository))
+    forgotten = add_replica(cluster, masters[0], cluster_node_timeout=timeout_ms, **archiving(repository))
     repository.backup(masters[0])
     forget_stopped(cluster, forgotten)
     must(forgotten.start(), "CLUSTER", "FAILOVER", "TAKEOVER")
@@ -196,7 +196,7 @@ def _() -> None:
 def _() -> None:
     with Cluster(3, **archiving(repository := Repository())) as cluster:
         others = cluster.nodes[1:]
-        old, forgotten = forget_and_promote(cluster, repository)
+        old, forgotten = forget_and_promote(cluster, repository, timeout_ms=120000)
         cluster.nodes.remove(forgotten)
         with forgotten:
             successor = add_replica(cluster, old, cluster_node_timeout=3000, **archiving(repository))
