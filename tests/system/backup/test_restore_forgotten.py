@@ -167,6 +167,7 @@ def _() -> None:
     with Cluster(3, **archiving(repository := Repository())) as cluster:
         old, forgotten = forget_and_promote(cluster, repository)
         write(old, "real")
+        archived(old)  # until its next round, the repository cannot tell that it has not been replaced
         repository.backup(old)
         archived(old, forgotten)
         true("do not know" in (text := repository.backup(forgotten, status=1)), text)
@@ -179,6 +180,7 @@ def _() -> None:
     with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
         old, forgotten = forget_and_promote(cluster, repository)
         write(old, "real")
+        archived(old)  # until its next round, the repository cannot tell that it has not been replaced
         repository.backup(old)
         set_interval(forgotten, 3600)
         archived(old)
