@@ -175,7 +175,7 @@ def _() -> None:
         equal(keys(repository), "{b}real")
 
 
-@test("with one shard, the backup of a forgotten, promoted replica is outdated, or the operator must choose between two owners", seconds=120)
+@test("with one shard, the backup of a forgotten, promoted replica is outdated, or has an owner of its own", seconds=120)
 def _() -> None:
     with Cluster(1, create=False, **archiving(repository := Repository())) as cluster:
         old, forgotten = forget_and_promote(cluster, repository)
