@@ -32,12 +32,18 @@ static bool has_removed(const struct census_node *n, const struct census_node *s
            !info_text_is(info, "removed_by_region", seed->row.region);
 }
 
+/* A rehearsal may remove the other region from its disposable copy. */
+static bool has_say(const struct census_node *n, const struct census_node *seed)
+{
+    return n->is_member && n != seed && (!info_text_is(census_info(n), "region_rehearsal", "1") || census_node_is_in(n, seed->row.region));
+}
+
 static enum err require_not_listed(const struct census *c, const char *region)
 {
     const struct census_node *seed = &c->nodes[c->seed];
 
     for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
-        if (!n->is_member || n == seed || !census_node_is_in(n, region) || !has_removed(n, seed))
+        if (!has_say(n, seed) || !census_node_is_in(n, region) || !has_removed(n, seed))
             continue;
         if (info_text_is(census_info(seed), "region_role", "active")) /* two active regions need a decision first */
             TRY(census_require_current(c));
