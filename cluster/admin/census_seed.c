@@ -12,11 +12,11 @@
 
 enum { SAMPLE_SIZE = 3 };
 
-static enum err refusal(const struct census *c, const struct census_node *member)
+static enum err refusal(const struct census *c, const struct census_node *member, const char *other_cause)
 {
-    return err_set(ERR_INVALID, "%s is in a %s that has removed %s: name one of its members to change it",
+    return err_set(ERR_INVALID, "%s is in a %s that has removed %s%s: name one of its members to change it",
                    NET_ENDPOINT_TEXT(&member->endpoint), c->kind == CENSUS_GROUP ? "group" : "cluster",
-                   NET_ENDPOINT_TEXT(&c->nodes[c->seed].endpoint));
+                   NET_ENDPOINT_TEXT(&c->nodes[c->seed].endpoint), other_cause);
 }
 
 /* ---- The list of removed nodes ---- */
@@ -47,7 +47,7 @@ static enum err require_not_listed(const struct census *c, const char *region)
             continue;
         if (info_text_is(census_info(seed), "region_role", "active")) /* two active regions need a decision first */
             TRY(census_require_current(c));
-        return refusal(c, n);
+        return refusal(c, n, "");
     }
     return OK;
 }
@@ -159,7 +159,7 @@ static enum err require_not_forgotten(const struct admin *a, const struct census
         denier = find_denier(c, all);
     }
     free(all);
-    return denier != NULL ? refusal(c, denier) : e;
+    return denier != NULL ? refusal(c, denier, ", or has not met it yet") : e;
 }
 
 enum err census_require_seed_is_member(const struct admin *a, const struct census *c, const char *region)
