@@ -148,6 +148,37 @@ static enum err check_none_failed(const struct slot_map *m)
     return ERR_REPLIED;
 }
 
+/* A node that has just joined learns the slots of each master only when it hears from that one. */
+static bool lacks_master_of(const struct slot_map *m, const struct node_table *other)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        const struct node_row *owner = m->table.owners[slot] == 0 ? slot_map_owner(other, slot) : NULL;
+        const struct node_row *own = owner != NULL ? node_table_find(&m->table, owner->id) : NULL;
+
+        if (owner != NULL && (own == NULL || (own->slot_count == 0 && !own->is_myself)))
+            return true;
+    }
+    return false;
+}
+
+static enum err check_master(const struct slot_map *m, const struct node_row *master)
+{
+    struct node_table *other;
+    struct answer nodes;
+    bool is_behind;
+
+    TRY(ADMIN_ASK(m->admin, &master->endpoint, &nodes, "CLUSTER", "NODES"));
+    other = xcalloc(1, sizeof *other);
+    is_behind = node_table_read_nodes(other, buf_slice(&nodes.text)) == OK && lacks_master_of(m, other);
+    node_table_fini(other);
+    free(other);
+    answer_free(&nodes);
+    if (is_behind)
+        return err_set(ERR_BUSY, "%s does not know all masters yet: run the command again, or name another node",
+                       NET_ENDPOINT_TEXT(&m->session->first));
+    return OK;
+}
+
 enum err slot_map_check_masters(const struct slot_map *m)
 {
     struct slot_set unowned;
@@ -155,7 +186,7 @@ enum err slot_map_check_masters(const struct slot_map *m)
     TRY(check_none_failed(m));
     for (size_t i = 0; i < m->table.count; i++) /* without a majority of the masters, none is ever marked as failed */
         if (m->table.rows[i].slot_count > 0)
-            TRY(ADMIN_ASK(m->admin, &m->table.rows[i].endpoint, NULL, "CLUSTER", "NODES"));
+            TRY(check_master(m, &m->table.rows[i]));
     slot_map_slots_of(m, NULL, &unowned);
     if (slot_set_count(&unowned) > 0)
         session_complain("warning: no master owns the slots %s", SLOT_SET_TEXT(&unowned));

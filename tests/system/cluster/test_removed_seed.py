@@ -64,3 +64,19 @@ def removed_group_node() -> None:
         removed.start()
         wait_until(lambda: "group_name" in ask(removed, "INFO"), 30, "it runs again")
         changes_nothing(removed, [node for node in group.nodes if node is not removed])
+
+
+@test("rebalance is refused through a node that does not know all masters yet", seconds=120)
+def joining_node() -> None:
+    with Cluster(3, cluster_node_timeout=60000) as cluster:
+        first, _, unheard = cluster.nodes
+        slots = cluster.slot_map(first)
+        unheard.pause()
+        joining = cluster.add_server()
+        must(joining, "CLUSTER", "MEET", "127.0.0.1", first.port)
+        wait_until(lambda: cluster.info(joining)["cluster_size"] == "2", 30, "it knows the slots of two masters")
+        wait_until(lambda: cluster.id_of(joining) in ask(first, "CLUSTER", "NODES"), 30, "it is a member")
+        text = tool("rebalance", joining.address, status=1)
+        unheard.resume()
+        true("does not know all masters yet" in text, text)
+        equal(cluster.slot_map(first), slots)
