@@ -89,6 +89,21 @@ static bool contradicts_map(const struct cluster *c, const struct node *n, const
     return h->master[0] != '\0' || h->config_epoch < n->config_epoch || memcmp(h->slots, n->slots, SLOT_BYTES) != 0;
 }
 
+static bool names_slots(const struct codec_header *h)
+{
+    static const uint8_t none[SLOT_BYTES];
+
+    return memcmp(h->slots, none, SLOT_BYTES) != 0;
+}
+
+/* Rule 3. A directory with nothing but the ID has no watermark to compare. A MEET does not end the refusal. */
+static bool has_only_id(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
+{
+    if (cluster_is_group(c) || !node_is_voter(n) || note->run == 0 || h->master[0] != '\0' || names_slots(h))
+        return false;
+    return note->addressee != identity_note_addressee(c->myself->id) || note->run == n->identity.rival;
+}
+
 /* Rule 3. Any other node that was rolled back is admitted, so that it can hand over or catch up at once. */
 static bool is_outdated(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
 {
@@ -145,7 +160,7 @@ static enum identity_verdict judge(const struct cluster *c, const struct node *n
     if (may_be_running(c, n) && !has_same_address(c, n, l, h) && !outranks(note, admitted) &&
         !identity_has_bug(c, IDENTITY_BUG_RIVAL_ADMITTED))
         return note->run != 0 && admitted->rival_echo == note->run ? IDENTITY_DUPLICATE : IDENTITY_UNDECIDED;
-    return is_outdated(c, n, h, note) ? IDENTITY_OUTDATED : IDENTITY_ADMITTED;
+    return is_outdated(c, n, h, note) || has_only_id(c, n, h, note) ? IDENTITY_OUTDATED : IDENTITY_ADMITTED;
 }
 
 /* ---- Its consequences ---- */

@@ -14,7 +14,7 @@ from harness.in_sync import ask, field, wait_field, wait_in_sync
 from harness.powercut import boot_anew
 from harness.replicas import wait_caught_up
 from harness.runner import equal, skip, test, true
-from harness.server import Server, must, subject_is_redis, wait_until
+from harness.server import Server, must, subject_is_redis, temporary_folder, wait_until
 from harness.sick_disk import HANG, SickDisk
 
 
@@ -474,3 +474,26 @@ def dropped_replica() -> None:
         must(replica, "SYNCSET", "RESET")
         wait_in_sync(replica, other, master.start())
         equal(ask(replica, "GET", "key"), "later")
+
+
+@test("a master that starts empty, with only its ID in a new nodes.conf, is replaced by its replica", seconds=120)
+def only_the_id() -> None:
+    if subject_is_redis():
+        skip("Redis takes such a node for the master")
+    for synchronous in "no", "yes":
+        with Cluster(6, replicas=1, cluster_node_timeout=3000, sync_replication=synchronous) as cluster:
+            master = cluster.owner_of("key")
+            wait_until(lambda: ask(master, "SET", "key", "kept") == "OK", 30, "the master serves")
+            node_id, others = cluster.id_of(master), [node for node in cluster.nodes if node is not master]
+            replica = next(node for node in others if field(node, "master_port") == str(master.port))
+            wait_caught_up(replica, master)
+            if synchronous == "yes":
+                wait_in_sync(master, replica)
+            master.kill()
+            master.folder = temporary_folder()
+            Path(master.folder, "nodes.conf").write_text(f"{node_id} :0@0 myself,master - 0 0 0 connected\n"
+                                                         "vars currentEpoch 0 lastVoteEpoch 0\n")
+            master.start()
+            wait_until(lambda: "Ignoring a process" in replica.log_tail(100), 30, "the empty node is refused")
+            must(master, "CLUSTER", "MEET", "127.0.0.1", replica.port)  # which does not make it the master again
+            wait_until(lambda: ask(replica, "GET", "key") == "kept", 60, "the replica serves")
