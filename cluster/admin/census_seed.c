@@ -25,11 +25,13 @@ static enum err refusal(const struct census *c, const struct census_node *member
 static bool has_removed(const struct census_node *n, const struct census_node *seed)
 {
     const struct slice info = census_info(n), removed = info_text_field(info, "removed_nodes");
+    const struct slice active = info_text_field(info, "removed_by_region");
 
     if (seed->row.id[0] != '\0' && info_text_lists(removed, seed->row.id))
         return !info_text_lists(removed, n->row.id);
-    return seed->row.region[0] != '\0' && info_text_is(info, "removed_standby", "1") &&
-           !info_text_is(info, "removed_by_region", seed->row.region);
+    /* A node that is joining may get the list before it knows which region is active. */
+    return info_text_is(info, "removed_standby", "1") && seed->row.region[0] != '\0' && active.size > 0 &&
+           !slice_equal(active, slice_str(seed->row.region));
 }
 
 /* A rehearsal may remove the other region from its disposable copy. */
