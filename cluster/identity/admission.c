@@ -1,5 +1,5 @@
 /*
- * admission.c - one process for each node ID (rules 1 to 3, and 11 to 14).
+ * admission.c - one process for each node ID (rules 1 to 3, and 11 to 15).
  *
  * (1) A process that is not admitted changes nothing here: no address, claim, vote, record or lease.
  * (2) A process is called a duplicate only after the admitted one has repeated its run, which proves that both were running at once.
@@ -7,6 +7,7 @@
  */
 #include "cluster/identity/admission.h"
 
+#include "cluster/bus/gossip.h"
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
@@ -316,6 +317,36 @@ static bool refuses_usurper(struct cluster *c, const struct codec_header *h, boo
     return true;
 }
 
+/* A node without slots does not say which slots its cluster has, but it says whether that cluster serves. */
+static bool competes_for_slots(const struct cluster *c, const struct codec_header *h)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (bit_get(h->slots, slot) && c->owner[slot] != NULL)
+            return true;
+    return c->assigned_count == SLOTS && h->state == 0;
+}
+
+static bool has_working_peer(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (!node_is(c->nodes[i], NODE_HANDSHAKE | NODE_PFAIL | NODE_FAIL))
+            return true;
+    return false;
+}
+
+/* Rule 15. Gossip would introduce the other masters, whose epochs may be greater than the sender's. */
+static bool refuses_other_cluster(struct cluster *c, const struct codec_header *h, struct slice message)
+{
+    if (cluster_is_group(c) || node_find(c, h->sender) != NULL || !region_generations_match(h->generation, c->generation))
+        return false;
+    if (!has_working_peer(c) || !competes_for_slots(c, h) || !gossip_names_only_strangers(c, h, message))
+        return false;
+    action_log(c, LOG_WARNING,
+               "Refusing to meet the unknown node %s with port %u, because it belongs to another cluster with the same slots", h->sender,
+               h->port);
+    return true;
+}
+
 bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
                               struct slice message)
 {
@@ -325,9 +356,9 @@ bool admission_takes_stranger(struct cluster *c, struct link *l, const struct co
         return false;
     if (link_is_inbound(l)) {
         meet_again(c, l, h, note);
-        return h->type == CODEC_MEET && refuses_usurper(c, h, false);
+        return h->type == CODEC_MEET && (refuses_other_cluster(c, h, message) || refuses_usurper(c, h, false));
     }
-    if (node_is(met, NODE_HANDSHAKE) && refuses_usurper(c, h, true)) {
+    if (node_is(met, NODE_HANDSHAKE) && ((h->type == CODEC_PONG && refuses_other_cluster(c, h, message)) || refuses_usurper(c, h, true))) {
         handshake_remove_node(c, met);
         return true;
     }

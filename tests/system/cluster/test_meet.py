@@ -2,6 +2,7 @@
 import time
 
 from harness.cluster import Cluster
+from harness.moving_replicas import add_replica
 from harness.peers import program
 from harness.runner import equal, skip, test
 from harness.server import free_port, must, subject_is_redis, wait_until
@@ -79,3 +80,35 @@ def _() -> None:
             wait_until(lambda: f"Refusing to meet the unknown node {cluster.id_of(node)}" in member.log_tail(100), 30, "a refusal")
         wait_until(lambda: strangers[2].info("replication")["role"] == "slave", 30, "the outdated master follows the member")
         equal([member.info("replication")["role"], cluster.info(member)["cluster_known_nodes"]], ["master", "2"])
+
+
+@test("a mistaken MEET does not merge two clusters, whether a master, a replica or a spare sends or receives it", seconds=120)
+def _() -> None:
+    with Cluster(3) as first, Cluster(3) as second:
+        for cluster in first, second:
+            add_replica(cluster, cluster.nodes[0])
+            must(cluster.add_server(), "CLUSTER", "MEET", "127.0.0.1", cluster.nodes[0].port)
+            cluster.wait_ok()
+            wait_until(lambda: all(len(cluster.table(node)) == 5 for node in cluster.nodes), 30, "all nodes know the spare")
+        maps = [cluster.slot_map(cluster.nodes[0]) for cluster in (first, second)]
+        for sender, receiver in zip(second.nodes, reversed(first.nodes)):
+            must(sender, "CLUSTER", "MEET", "127.0.0.1", receiver.port)
+            wait_until(lambda: f"Refusing to meet the unknown node {second.id_of(sender)}" in receiver.log_tail(100), 30, "a refusal")
+        for cluster, slots in zip((first, second), maps):
+            equal([cluster.slot_map(node) for node in cluster.nodes], [slots] * 5)
+        equal({len(first.table(node)) for node in first.nodes}, {5})
+
+
+@test("new nodes that know only each other can join a cluster, and so can a cluster with other slots")
+def _() -> None:
+    with Cluster(6, create=False, cluster_require_full_coverage="no") as cluster:
+        low, high, empty = cluster.nodes[0:2], cluster.nodes[2:4], cluster.nodes[4:6]
+        must(low[0], "CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+        must(high[0], "CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+        for one, other in low, high, empty:
+            must(one, "CLUSTER", "MEET", "127.0.0.1", other.port)
+        wait_until(lambda: all(cluster.id_of(one) in cluster.table(other) for one, other in (low, high, empty)), 30, "three pairs")
+        must(high[0], "CLUSTER", "MEET", "127.0.0.1", low[0].port)
+        wait_until(lambda: cluster.info(low[0])["cluster_slots_assigned"] == "16384", 30, "the two halves are one cluster")
+        must(empty[0], "CLUSTER", "MEET", "127.0.0.1", low[0].port)
+        cluster.wait_ok()
