@@ -40,6 +40,7 @@ static void displace(struct cluster *c, struct node *n)
 {
     if (n->out != NULL)
         link_close(c, n->out);
+    n->identity.dialled = 0;
     node_set_flags(c, n, NODE_NOADDR, 0);
 }
 

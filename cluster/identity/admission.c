@@ -119,11 +119,14 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
     return has_flag(note, IDENTITY_CONFIRMED) || contradicts_map(c, n, h);
 }
 
-/* Rule 11. If either node has really gone back in time, the process at the listed address says so when this node dials it. */
+/*
+ * Rule 11. If either node has really gone back in time, the process at the listed address says so when this node dials it. Its answer
+ * outlasts the link, which a refusal closes. Two nodes that doubt each other would otherwise never get any further.
+ */
 static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
                                    const struct identity_note *note)
 {
-    if (!cluster_is_group(c) || !link_is_inbound(l) || identity_was_dialled(n, note->run))
+    if (!cluster_is_group(c) || !link_is_inbound(l) || (note->run != 0 && note->run == n->identity.dialled))
         return false;
     if (note->run == 0) /* a process without a note might hide the evidence, and the refusal makes it send one */
         return l->identity.run == 0 && l->identity.is_capable && n->identity.highest.version != 0 && h->generation > c->generation;
@@ -242,6 +245,8 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
     memcpy(l->identity.node, sender->id, sizeof l->identity.node);
     if (note->run != 0)
         l->identity.run = note->run;
+    if (note->run != 0 && l == sender->out)
+        sender->identity.dialled = note->run;
     if (note->addressee == identity_note_addressee(c->myself->id))
         l->identity.remembered_version = note->remembered.version;
     if (l->identity.is_capable) /* even if it is refused now, the next link to it begins with a note */

@@ -71,6 +71,7 @@ struct identity_contact {
     struct identity_note note; /* the last one of the process that speaks for the node */
     struct watermark highest;  /* in nodes.conf */
     uint64_t rival;            /* the last process that was refused in its favour */
+    uint64_t dialled;          /* the last process that has answered at the node's present address */
     bool was_introduced;       /* by gossip or a handshake, and not by an older release's nodes.conf; saved until there is a watermark */
 
     msec_t answered_at;            /* its last PONG since this node's check began; 0: none */

@@ -497,3 +497,26 @@ def only_the_id() -> None:
             wait_until(lambda: "Ignoring a process" in replica.log_tail(100), 30, "the empty node is refused")
             must(master, "CLUSTER", "MEET", "127.0.0.1", replica.port)  # which does not make it the master again
             wait_until(lambda: ask(replica, "GET", "key") == "kept", 60, "the replica serves")
+
+
+@test("two nodes of a group that each doubt the other's past both come back", seconds=120)
+def mutual_doubt() -> None:
+    with Group(5) as group:
+        master = group.wait_healthy()
+        pair = group.others(master)[:2]
+        ids = [field(node, "node_id") for node in pair]
+        for node in pair:
+            node.stop()
+        for node, other, other_id in zip(pair, reversed(pair), reversed(ids)):  # as if each had known another life of the other
+            Path(node.folder, "nodes.conf.peers").unlink(missing_ok=True)
+            text = re.sub(rf" seen-{other_id}\S+ \d+", "", (saved := Path(node.folder, "nodes.conf")).read_text())
+            saved.write_text(text.replace(" confVersion", f" seen-{other_id}-1-0 {version_in(other.folder) + 1000} confVersion"))
+        for node in group.others(master)[2:]:
+            node.pause()  # so neither of the two is confirmed before they have met
+        for node in pair:
+            node.start()
+        for node in group.others(master)[2:]:
+            node.resume()
+        group.wait_healthy()
+        for node in pair:
+            wait_field(node, "node_identity", "ok")
