@@ -182,10 +182,8 @@ static void reset(struct cluster *c, struct words w)
         c->sync->view_due = true;
         action_log(c, LOG_NOTICE, "Node hard reset, now I'm %.40s", me->id);
     }
-    if (hard || had_record) { /* a synchronous shard takes every master with its id for a rival */
-        rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
-        node_set_shard_id(c, me, id);
-    }
+    rng_hex(&c->rng, id, CLUSTER_ID_SIZE); /* its former shard would take it for a successor or a rival if it joined as a master */
+    node_set_shard_id(c, me, id);
     adoption_reset(c);
     self_check_overrule(c);
     c->left_due = true;

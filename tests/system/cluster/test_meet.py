@@ -2,6 +2,7 @@
 import time
 
 from harness.cluster import Cluster
+from harness.cluster_tool import tool
 from harness.moving_replicas import add_replica
 from harness.peers import program
 from harness.runner import equal, skip, test
@@ -112,3 +113,17 @@ def _() -> None:
         wait_until(lambda: cluster.info(low[0])["cluster_slots_assigned"] == "16384", 30, "the two halves are one cluster")
         must(empty[0], "CLUSTER", "MEET", "127.0.0.1", low[0].port)
         cluster.wait_ok()
+
+
+@test("a replica that joins again as a master after a soft reset has a shard of its own")
+def _() -> None:
+    if subject_is_redis():
+        skip("Redis keeps the shard ID")
+    with Cluster(3) as cluster:
+        master = cluster.nodes[0]
+        former = add_replica(cluster, master)
+        must(former, "CLUSTER", "RESET", "SOFT")
+        must(former, "CLUSTER", "MEET", "127.0.0.1", master.port)
+        cluster.wait_ok()
+        wait_until(lambda: len(must(master, "CLUSTER", "SHARDS")) == 4, 30, "the master lists four shards")
+        tool("rebalance", master.address)
