@@ -277,10 +277,10 @@ static void meet_again(struct cluster *c, const struct link *l, const struct cod
         handshake_with_sender(c, l, h);
 }
 
-/* The resolution of a collision may give the sender the greatest epoch. New nodes all have epoch 0. */
+/* The resolution of a collision may give the sender the greatest epoch. That holds for epoch 0 too. */
 static bool has_epoch_of_member(const struct cluster *c, const struct codec_header *h)
 {
-    for (size_t i = 0; i < c->node_count && h->config_epoch != 0; i++)
+    for (size_t i = 0; i < c->node_count; i++)
         if (node_is_master(c->nodes[i]) && c->nodes[i]->config_epoch == h->config_epoch)
             return true;
     return false;

@@ -127,3 +127,14 @@ def _() -> None:
         cluster.wait_ok()
         wait_until(lambda: len(must(master, "CLUSTER", "SHARDS")) == 4, 30, "the master lists four shards")
         tool("rebalance", master.address)
+
+
+@test("an unknown master with epoch 0 and all slots is refused by a cluster that has a master with that epoch")
+def _() -> None:
+    with Cluster(2, create=False) as cluster:
+        member, stranger = cluster.nodes
+        for node in cluster.nodes:
+            must(node, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        must(stranger, "CLUSTER", "MEET", "127.0.0.1", member.port)
+        wait_until(lambda: "Refusing to meet" in member.log_tail(100), 30, "a refusal")
+        equal(cluster.info(member)["cluster_known_nodes"], "1")
