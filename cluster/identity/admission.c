@@ -344,6 +344,8 @@ static bool refuses_other_cluster(struct cluster *c, const struct codec_header *
 {
     if (cluster_is_group(c) || node_find(c, h->sender) != NULL || !region_generations_match(h->generation, c->generation))
         return false;
+    if (removal_has(c, h->sender) || (h->master[0] != '\0' && node_find(c, h->master) != NULL)) /* a former member */
+        return false;
     if (!has_working_peer(c) || !competes_for_slots(c, h) || !gossip_names_only_strangers(c, h, message))
         return false;
     action_log(c, LOG_WARNING,
