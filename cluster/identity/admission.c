@@ -354,6 +354,16 @@ static bool refuses_other_cluster(struct cluster *c, const struct codec_header *
     return true;
 }
 
+/* The answer lets a Cairn node of another cluster refuse in turn. It would otherwise repeat the MEET, until a restart lets one through. */
+static bool refuses_meet(struct cluster *c, struct link *l, const struct codec_header *h, struct slice message)
+{
+    if (!refuses_other_cluster(c, h, message))
+        return refuses_usurper(c, h, false);
+    if ((h->features & CODEC_FEATURE_IDENTITY) != 0)
+        message_send_ping(c, l, CODEC_PONG);
+    return true;
+}
+
 bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
                               struct slice message)
 {
@@ -363,7 +373,7 @@ bool admission_takes_stranger(struct cluster *c, struct link *l, const struct co
         return false;
     if (link_is_inbound(l)) {
         meet_again(c, l, h, note);
-        return h->type == CODEC_MEET && (refuses_other_cluster(c, h, message) || refuses_usurper(c, h, false));
+        return h->type == CODEC_MEET && refuses_meet(c, l, h, message);
     }
     if (node_is(met, NODE_HANDSHAKE) && ((h->type == CODEC_PONG && refuses_other_cluster(c, h, message)) || refuses_usurper(c, h, true))) {
         handshake_remove_node(c, met);

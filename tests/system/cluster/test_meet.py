@@ -95,6 +95,7 @@ def _() -> None:
         for sender, receiver in zip(second.nodes, reversed(first.nodes)):
             must(sender, "CLUSTER", "MEET", "127.0.0.1", receiver.port)
             wait_until(lambda: f"Refusing to meet the unknown node {second.id_of(sender)}" in receiver.log_tail(100), 30, "a refusal")
+            wait_until(lambda: f"Refusing to meet the unknown node {first.id_of(receiver)}" in sender.log_tail(100), 30, "it gives up")
         for cluster, slots in zip((first, second), maps):
             equal([cluster.slot_map(node) for node in cluster.nodes], [slots] * 5)
         equal({len(first.table(node)) for node in first.nodes}, {5})
