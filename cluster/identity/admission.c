@@ -102,7 +102,7 @@ static bool has_only_id(const struct cluster *c, const struct node *n, const str
 {
     if (cluster_is_group(c) || !node_is_voter(n) || note->run == 0 || h->master[0] != '\0' || names_slots(h))
         return false;
-    return note->addressee != identity_note_addressee(c->myself->id) || note->run == n->identity.rival;
+    return note->remembered.version == 0 || note->run == n->identity.rival;
 }
 
 /* Rule 3. Any other node that was rolled back is admitted, so that it can hand over or catch up at once. */

@@ -476,6 +476,13 @@ def dropped_replica() -> None:
         equal(ask(replica, "GET", "key"), "later")
 
 
+def start_with_only_id(node: Server, node_id: str) -> None:
+    node.kill()
+    node.folder = temporary_folder()
+    Path(node.folder, "nodes.conf").write_text(f"{node_id} :0@0 myself,master - 0 0 0 connected\nvars currentEpoch 0 lastVoteEpoch 0\n")
+    node.start()
+
+
 @test("a master that starts empty, with only its ID in a new nodes.conf, is replaced by its replica", seconds=120)
 def only_the_id() -> None:
     if subject_is_redis():
@@ -489,11 +496,7 @@ def only_the_id() -> None:
             wait_caught_up(replica, master)
             if synchronous == "yes":
                 wait_in_sync(master, replica)
-            master.kill()
-            master.folder = temporary_folder()
-            Path(master.folder, "nodes.conf").write_text(f"{node_id} :0@0 myself,master - 0 0 0 connected\n"
-                                                         "vars currentEpoch 0 lastVoteEpoch 0\n")
-            master.start()
+            start_with_only_id(master, node_id)
             wait_until(lambda: "Ignoring a process" in replica.log_tail(100), 30, "the empty node is refused")
             must(master, "CLUSTER", "MEET", "127.0.0.1", replica.port)  # which does not make it the master again
             wait_until(lambda: ask(replica, "GET", "key") == "kept", 60, "the replica serves")
@@ -520,3 +523,22 @@ def mutual_doubt() -> None:
         group.wait_healthy()
         for node in pair:
             wait_field(node, "node_identity", "ok")
+
+
+@test("a synchronous replica that returns later replaces a master with only its ID, although that has met the cluster", seconds=120)
+def only_the_id_while_replica_is_down() -> None:
+    if subject_is_redis():
+        skip("Redis takes such a node for the master")
+    with Cluster(6, replicas=1, cluster_node_timeout=3000, sync_replication="yes") as cluster:
+        master = cluster.owner_of("key")
+        wait_until(lambda: ask(master, "SET", "key", "kept") == "OK", 30, "the master serves")
+        replica = next(node for node in cluster.nodes if field(node, "master_port") == str(master.port))
+        wait_in_sync(master, replica)
+        node_id, member = cluster.id_of(master), next(node for node in cluster.nodes if node not in (master, replica))
+        master.pause()
+        replica.kill()
+        start_with_only_id(master, node_id)
+        must(master, "CLUSTER", "MEET", "127.0.0.1", member.port)
+        wait_until(lambda: len(cluster.table(master)) > 2, 30, "the empty node hears of the others")
+        replica.start()
+        wait_until(lambda: ask(replica, "GET", "key") == "kept", 60, "the replica serves")
