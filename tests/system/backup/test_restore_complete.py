@@ -333,6 +333,8 @@ def _() -> None:
         r.switchover()
         r.settle()
         wait_restorable(r.east[0], "-1")
+        wait_until(lambda: sum("stepped-down yes" in notes.read_text() for notes in Path(repository.path).glob("log/*/notes")) == 2, 60,
+                   "both old masters have archived their last round")
         for until in "--until=latest", "--until=all":
             refused(repository, "has not archived here", until)
         equal(keys(repository, "--until=latest", "--allow-incomplete"), "a")
