@@ -50,6 +50,7 @@ room(cluster
         identity/self_check.c
         identity/version_leaps.c
         identity/successor.c
+        identity/unknown_node.c
         identity/witness_recovery.c
         ownership/arrival.c
         ownership/claim.c

@@ -22,6 +22,7 @@
 #include "cluster/failover/vote.h"
 #include "cluster/group/group_step.h"
 #include "cluster/identity/admission.h"
+#include "cluster/identity/unknown_node.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
@@ -511,7 +512,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     note_capabilities(l, &in);
     if (in.sender != NULL && admission_takes_message(c, l, in.sender, &in.h, &in.identity))
         return;
-    if (in.sender == NULL && admission_takes_stranger(c, l, &in.h, &in.identity, bytes))
+    if (in.sender == NULL && unknown_node_takes_message(c, l, &in.h, &in.identity, bytes))
         return;
     if (!region_accepts(c, &in.h)) {
         receive_other_generation(c, l, &in);

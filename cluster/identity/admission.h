@@ -16,12 +16,8 @@ bool admission_takes_probe(struct cluster *c, const struct link *l, const struct
 bool admission_takes_message(struct cluster *c, struct link *l, struct node *sender, const struct codec_header *h,
                              const struct identity_note *note);
 
-/*
- * Looks at a message from an unknown node, which may know a later state of this one. If it returns true, the sender belongs to a clone of
- * this cluster, and the link has been closed.
- */
-bool admission_takes_stranger(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
-                              struct slice message);
+/* Whether the note's remembered watermark is this process's. A sender that admits another process for this node remembers that one's. */
+bool admission_is_about_me(const struct cluster *c, const struct identity_note *note);
 
 /* Appends this node's note and leaps to a PING, PONG or MEET if the peer reads it. Returns the number of extensions written. */
 unsigned admission_write(const struct cluster *c, const struct link *l, struct buf *message);
