@@ -330,11 +330,10 @@ def _() -> None:
         repository.backup(r.east[0])
         write(r, "a")
         wait_archived(r)
+        wait_restorable(r.east[0], "1")  # so that -1 means that it has stepped down
         r.switchover()
         r.settle()
         wait_restorable(r.east[0], "-1")
-        wait_until(lambda: sum("stepped-down yes" in notes.read_text() for notes in Path(repository.path).glob("log/*/notes")) == 2, 60,
-                   "both old masters have archived their last round")
         for until in "--until=latest", "--until=all":
             refused(repository, "has not archived here", until)
         equal(keys(repository, "--until=latest", "--allow-incomplete"), "a")
