@@ -376,15 +376,14 @@ static void handover_add(struct judge *j, unsigned slot, const struct catalog_hi
                  "not reach this repository, or may use that of another region");
 }
 
-/* A master may crash between a backup and its next round, so a backup that is used as it is may have a successor too. */
+/* A backup that is used as it is may have a successor too, because another master may not have archived since. */
 static void handovers_check(struct judge *j, const struct catalog_backup *b, const struct sources *sources)
 {
     for (const struct source *s = sources->all; s != sources->all + sources->count; s++) {
         const size_t history = s->until.wanted ? s->history : b->histories[s->node - b->manifest.nodes];
         const struct catalog_history *h = &j->catalog->histories[history];
 
-        if (h->running_at == NULL && !is_unarchived(h) &&
-            !(ends_with_handover(j->catalog, history) && (s->until.wanted || h->last_run->replaced)))
+        if (h->running_at == NULL && !is_unarchived(h) && !ends_with_handover(j->catalog, history))
             continue;
         for (unsigned slot = 0; slot < SLOTS; slot++)
             if (s->slots[slot] || !s->slots_known)

@@ -149,3 +149,22 @@ def _() -> None:
 @test("nothing is recorded for a master that has returned without its data", seconds=240)
 def _() -> None:
     stall(loses_data=True)
+
+
+@test("one master's handover to a node that does not archive is refused, however early the other masters' archives end", seconds=120)
+def _() -> None:
+    for backs_up_later in False, True:
+        with Cluster(3, **archiving(repository := Repository())) as cluster:
+            master, slow, _ = cluster.nodes
+            wait_caught_up(successor := add_replica(cluster, master, **{"archive-repository": ""}), master)
+            repository.backup(master)
+            for node in cluster.nodes[:3]:
+                archived(node)
+            set_interval(slow, 3600)
+            if backs_up_later:
+                repository.backup(master)
+            must(successor, "CLUSTER", "FAILOVER")
+            wait_until(lambda: any("stepped-down yes" in notes.read_text() for notes in Path(repository.path).glob("log/*/notes")), 60,
+                       "the old master notes the handover")
+            must(successor, "SET", "{b}1", 1)
+            refused(repository, "has not archived here", "--until=latest")
