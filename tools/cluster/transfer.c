@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-enum { POLL_MS = 100, PRINT_MS = 1000, SETTLE_MS = 30000, WORD_SIZE = 64 };
+enum { POLL_MS = 100, PRINT_MS = 1000, INTRODUCTION_MS = 5000, SETTLE_MS = 30000, WORD_SIZE = 64 };
 
 struct move {
     const struct node_row *source, *target;
@@ -87,6 +87,24 @@ static void list_moves_from(struct transfer *t, const struct node_row *source)
         }
         t->moves[at].slots.has[slot] = true;
     }
+}
+
+/* A node that has just joined is not known to all others yet. */
+static enum err await_introduction(const struct admin *a, const struct node_row *node, const struct node_row *other)
+{
+    for (const msec_t until_ms = clock_steady_ms() + INTRODUCTION_MS; clock_steady_ms() < until_ms;) {
+        struct answer nodes;
+        bool is_listed;
+
+        TRY(ADMIN_ASK(a, &node->endpoint, &nodes, "CLUSTER", "NODES"));
+        is_listed = strstr(answer_text(&nodes), other->id) != NULL;
+        answer_free(&nodes);
+        if (is_listed)
+            return OK;
+        TRY(a->wait(a->context, POLL_MS));
+    }
+    return err_set(ERR_BUSY, "%s does not know %s, so no slot was moved: see cairn-cluster check", SLOT_MAP_ADDRESS(node),
+                   SLOT_MAP_ADDRESS(other));
 }
 
 static void add_migrateslots(struct net_call *call, const struct move *move)
@@ -236,6 +254,10 @@ static enum err carry_out(struct transfer *t)
 {
     const struct node_table *table = &t->map->table;
 
+    for (const struct move *move = t->moves; move < t->moves + t->count; move++) {
+        TRY(await_introduction(t->map->admin, move->source, move->target));
+        TRY(await_introduction(t->map->admin, move->target, move->source));
+    }
     for (; t->begun < t->count; t->begun++)
         TRY(begin(t->map->admin, &t->moves[t->begun]));
     TRY(follow(t));
