@@ -165,18 +165,20 @@ static enum err check_master(const struct slot_map *m, const struct node_row *ma
 {
     struct node_table *other;
     struct answer nodes;
-    bool is_behind;
+    enum err e;
 
     TRY(ADMIN_ASK(m->admin, &master->endpoint, &nodes, "CLUSTER", "NODES"));
     other = xcalloc(1, sizeof *other);
-    is_behind = node_table_read_nodes(other, buf_slice(&nodes.text)) == OK && lacks_master_of(m, other);
+    e = node_table_read_nodes(other, buf_slice(&nodes.text));
+    if (e != OK)
+        e = err_context(e, "the nodes of %s", NET_ENDPOINT_TEXT(&master->endpoint));
+    else if (lacks_master_of(m, other))
+        e = err_set(ERR_BUSY, "%s does not know all masters yet: run the command again, or name another node",
+                    NET_ENDPOINT_TEXT(&m->session->first));
     node_table_fini(other);
     free(other);
     answer_free(&nodes);
-    if (is_behind)
-        return err_set(ERR_BUSY, "%s does not know all masters yet: run the command again, or name another node",
-                       NET_ENDPOINT_TEXT(&m->session->first));
-    return OK;
+    return e;
 }
 
 enum err slot_map_check_masters(const struct slot_map *m)
