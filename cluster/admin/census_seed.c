@@ -12,11 +12,11 @@
 
 enum { SAMPLE_SIZE = 3 };
 
-static enum err refusal(const struct census *c, const struct census_node *member, const char *other_cause)
+static enum err refusal(const struct census *c, const struct census_node *member, const char *advice)
 {
-    return err_set(ERR_INVALID, "%s is in a %s that has removed %s%s: name one of its members to change it",
+    return err_set(ERR_INVALID, "%s is in a %s that has removed %s: name one of its members to change it%s",
                    NET_ENDPOINT_TEXT(&member->endpoint), c->kind == CENSUS_GROUP ? "group" : "cluster",
-                   NET_ENDPOINT_TEXT(&c->nodes[c->seed].endpoint), other_cause);
+                   NET_ENDPOINT_TEXT(&c->nodes[c->seed].endpoint), advice);
 }
 
 /* ---- The list of removed nodes ---- */
@@ -161,7 +161,7 @@ static enum err require_not_forgotten(const struct admin *a, const struct census
         denier = find_denier(c, all);
     }
     free(all);
-    return denier != NULL ? refusal(c, denier, ", or has not met it yet") : e;
+    return denier != NULL ? refusal(c, denier, ". If that node is still joining, try again") : e;
 }
 
 enum err census_require_seed_is_member(const struct admin *a, const struct census *c, const char *region)
