@@ -45,6 +45,7 @@ room(cluster
         group/waiting.c
         identity/admission.c
         identity/clone_signs.c
+        identity/cluster_identity.c
         identity/identity_conf.c
         identity/address_probe.c
         identity/self_check.c

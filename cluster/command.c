@@ -12,6 +12,7 @@
 #include "cluster/failover/manual.h"
 #include "cluster/failover/role.h"
 #include "cluster/failover/stepdown.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
@@ -185,6 +186,7 @@ static void reset(struct cluster *c, struct words w)
     rng_hex(&c->rng, id, CLUSTER_ID_SIZE); /* its former shard would take it for a successor or a rival if it joined as a master */
     node_set_shard_id(c, me, id);
     adoption_reset(c);
+    cluster_identity_forget(c);
     self_check_overrule(c);
     c->left_due = true;
     command_done(c);

@@ -7,6 +7,7 @@
  */
 #include "base/num.h"
 #include "cluster/failover/role.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
@@ -87,6 +88,8 @@ static void change_slots(struct cluster *c, const uint8_t *named, bool del)
         else
             slots_assign(c, (slot_t)s, c->myself);
     }
+    if (del)
+        cluster_identity_suspend(c);
     if (first)
         cluster_tell_all(c, NEWS_TICKS); /* later ones go with the PINGs: docs/internals/cluster.md, G4 */
     command_done(c);
@@ -154,6 +157,7 @@ void command_flush_slots(struct cluster *c)
         return;
     }
     slots_release_all(c, c->myself);
+    cluster_identity_suspend(c);
     command_done(c);
 }
 

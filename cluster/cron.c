@@ -13,6 +13,7 @@
 #include "cluster/failover/reelection.h"
 #include "cluster/failover/resign.h"
 #include "cluster/identity/admission.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
@@ -95,6 +96,7 @@ void cron_tick(struct cluster *c)
     notice_standstill(c);
     c->persist_sync |= c->persist_owed;
     diagnosis_tick(c);
+    cluster_identity_tick(c);
     c->pong_all |= c->pong_ticks > 0;
     c->pong_ticks -= c->pong_ticks > 0;
     for (size_t i = c->node_count; i-- > 1;) /* backwards: a removal moves the last node into the gap */

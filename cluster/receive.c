@@ -22,12 +22,14 @@
 #include "cluster/failover/vote.h"
 #include "cluster/group/group_step.h"
 #include "cluster/identity/admission.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/identity/unknown_node.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/codec.h"
 #include "cluster/model/node.h"
+#include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/departure.h"
 #include "cluster/ownership/epoch.h"
@@ -55,6 +57,7 @@ struct incoming {
     struct codec_extensions ext; /* of a PING, PONG or MEET; borrows */
     struct identity_note identity;
     struct open_claim open;      /* of a master's; borrows */
+    bool is_unproven;            /* the sender has yet to show that it belongs to this cluster */
 };
 
 /* ---- Any type ---- */
@@ -232,6 +235,8 @@ static void apply_shard(struct cluster *c, struct incoming *in)
             node_set_shard_id(c, n, n->master->shard_id);
         return;
     }
+    if (node_is_voter(n) && slots_are_none(in->h.slots)) /* it may have been reset, and the slots that it has here stay in their shard */
+        return;
     node_set_shard_id(c, n, in->ext.shard_id);
     if (c->myself->master == n)
         node_set_shard_id(c, c->myself, in->ext.shard_id);
@@ -245,7 +250,7 @@ static void apply_in_group(struct cluster *c, struct incoming *in)
     if (!node_is_voter(in->sender))
         apply_role(c, in);
     diagnosis_on_note(c, in->sender, &in->ext.health);
-    gossip_read(c, in->sender, &in->h, in->bytes);
+    gossip_read(c, in->sender, &in->h, in->bytes, in->identity.run != 0);
     if (in->h.extensions > 0)
         announce_set(c, in->sender, &in->ext.announce);
 }
@@ -254,8 +259,6 @@ static void receive_ping(struct cluster *c, struct incoming *in)
 {
     struct link *l = link_find(c, in->link);
 
-    if (in->sender == NULL)
-        return;
     apply_pong(c, in);
     if (in->ext.has_placement)
         spread_on_note(c, in->sender, &in->ext.placement);
@@ -279,7 +282,7 @@ static void receive_ping(struct cluster *c, struct incoming *in)
     }
     diagnosis_on_note(c, in->sender, &in->ext.health);
     epoch_resolve_collision(c, in->sender);
-    gossip_read(c, in->sender, &in->h, in->bytes);
+    gossip_read(c, in->sender, &in->h, in->bytes, in->identity.run != 0);
     standby_learn_name(c, in->ext.standby_region);
     /* After a restart Cairn sends no extensions until it has heard this node. Its name must outlive that: it may be needed to find it. */
     if (in->h.extensions > 0 || in->h.features == 0) {
@@ -374,7 +377,7 @@ static void dispatch(struct cluster *c, struct incoming *in)
     default:
         break;
     }
-    if (in->sender == NULL || is_overruled(c, in))
+    if (is_overruled(c, in))
         return;
     switch (in->h.type) {
     case CODEC_FAIL:
@@ -481,6 +484,23 @@ static void note_capabilities(struct link *l, const struct incoming *in)
     }
 }
 
+/* Rule 3. The link may be closed if it returns true. */
+static bool is_refused(struct cluster *c, struct link *l, const struct incoming *in)
+{
+    if (in->sender == NULL)
+        return unknown_node_takes_message(c, l, &in->h, &in->identity, in->bytes);
+    return cluster_identity_takes_message(c, l, in->sender, &in->h, &in->identity) ||
+           admission_takes_message(c, l, in->sender, &in->h, &in->identity);
+}
+
+static bool is_unproven(struct cluster *c, const struct link *l, const struct incoming *in)
+{
+    struct node *met = !link_is_inbound(l) && node_is(l->node, NODE_HANDSHAKE) ? l->node : NULL;
+    struct node *n = in->sender != NULL ? in->sender : met;
+
+    return n != NULL && !cluster_identity_vouches(c, l, n, &in->identity);
+}
+
 void receive(struct cluster *c, link_t link, struct slice bytes)
 {
     struct incoming in = {.link = link, .bytes = bytes};
@@ -505,15 +525,16 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
         codec_read_extensions(bytes, &in.ext);
     in.identity = identity_note_read(in.ext.identity);
     in.identity.leaps = in.ext.leaps;
+    in.identity.shard_id = in.ext.has_shard_id ? in.ext.shard_id : NULL;
+    in.identity.cluster = identity_cluster_read(in.ext.cluster);
     if (admission_takes_probe(c, l, &in.h, &in.identity) || (cluster_is_group(c) && group_takes_message(c, l, &in.h, in.ext.hello)))
         return;
     if (in.h.master[0] == '\0')
         in.open = (struct open_claim){in.ext.claimed, in.ext.claim_basis};
     note_capabilities(l, &in);
-    if (in.sender != NULL && admission_takes_message(c, l, in.sender, &in.h, &in.identity))
+    if (is_refused(c, l, &in))
         return;
-    if (in.sender == NULL && unknown_node_takes_message(c, l, &in.h, &in.identity, bytes))
-        return;
+    in.is_unproven = is_unproven(c, l, &in);
     if (!region_accepts(c, &in.h)) {
         receive_other_generation(c, l, &in);
         offer_activation(c, &in);
@@ -531,7 +552,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
             handshake_on_ping(c, l, &in.h, known);
             if (!known && in.h.type == CODEC_PING && !handshake_forgotten(c, in.h.sender))
                 c->bus->strangers = STRANGER_TICKS; /* it has joined, and others know it */
-            if (in.sender != NULL)
+            if (in.sender != NULL && !in.is_unproven)
                 apply_header(c, &in); /* the PONG tells what this message taught us */
             else if (!known && adoption_welcomes(c, &in.h, &in.ext))
                 handshake_with_sender(c, l, &in.h);
@@ -545,9 +566,10 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
             return;
         in.sender = known_sender(c, in.h.sender);
     }
-    if (in.sender != NULL)
+    if (in.sender != NULL && !in.is_unproven) {
         apply_header(c, &in);
-    dispatch(c, &in);
+        dispatch(c, &in);
+    }
     if ((in.h.type == CODEC_PING || in.h.type == CODEC_MEET) && in.open.slots != NULL)
         answer_claim(c, &in);
     offer_activation(c, &in);

@@ -12,10 +12,12 @@
 #include "cluster/failover/election.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/identity/clone_signs.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/identity/self_check.h"
 #include "cluster/identity/version_leaps.h"
 #include "cluster/identity/witness_recovery.h"
 #include "cluster/model/action.h"
+#include "cluster/model/slots.h"
 #include "cluster/ownership/logged_claim.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
@@ -87,19 +89,18 @@ static bool contradicts_map(const struct cluster *c, const struct node *n, const
     return h->master[0] != '\0' || h->config_epoch < n->config_epoch || memcmp(h->slots, n->slots, SLOT_BYTES) != 0;
 }
 
-static bool names_slots(const struct codec_header *h)
-{
-    static const uint8_t none[SLOT_BYTES];
-
-    return memcmp(h->slots, none, SLOT_BYTES) != 0;
-}
-
-/* Rule 3. A directory with nothing but the ID has no watermark to compare. A MEET does not end the refusal. */
+/*
+ * Rule 3. A directory with nothing but the ID has no watermark to compare. It has lost its shard ID too, which still shows after it has
+ * learned the watermarks of its peers.
+ */
 static bool has_only_id(const struct cluster *c, const struct node *n, const struct codec_header *h, const struct identity_note *note)
 {
-    if (cluster_is_group(c) || !node_is_voter(n) || note->run == 0 || h->master[0] != '\0' || names_slots(h))
+    if (cluster_is_group(c) || !node_is_voter(n) || note->run == 0 || h->master[0] != '\0' || !slots_are_none(h->slots))
         return false;
-    return note->remembered.version == 0 || note->run == n->identity.rival;
+    if (identity_has_bug(c, IDENTITY_BUG_ONLY_ID_TRUSTED))
+        return false;
+    return note->remembered.version == 0 || note->run == n->identity.rival ||
+           (note->shard_id != NULL && strcmp(note->shard_id, n->shard_id) != 0);
 }
 
 /* Rule 3. Any other node that was rolled back is admitted, so that it can hand over or catch up at once. */
@@ -123,7 +124,10 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
 static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
                                    const struct identity_note *note)
 {
-    if (!cluster_is_group(c) || !link_is_inbound(l) || (note->run != 0 && note->run == n->identity.dialled))
+    const bool has_answered = note->run != 0 && note->run == n->identity.dialled &&
+                              (n->out != NULL || !identity_has_bug(c, IDENTITY_BUG_ANSWER_FORGOTTEN));
+
+    if (!cluster_is_group(c) || !link_is_inbound(l) || has_answered)
         return false;
     if (note->run == 0) /* a process without a note might hide the evidence, and the refusal makes it send one */
         return l->identity.run == 0 && l->identity.is_capable && n->identity.highest.version != 0 && h->generation > c->generation;
@@ -210,6 +214,7 @@ static void admit(struct cluster *c, struct node *n, const struct identity_note 
     if (is_new || has_flag(note, IDENTITY_CONFIRMED) || !has_flag(&k->note, IDENTITY_CONFIRMED)) /* the two links are not in step */
         k->note = *note;
     k->note.leaps = (struct slice){0};
+    k->note.shard_id = NULL;
     if (k->rival == note->run)
         k->rival = 0;
 }
@@ -305,6 +310,7 @@ unsigned admission_write(const struct cluster *c, const struct link *l, struct b
 {
     const struct node *to = l->node != NULL ? l->node : node_find(c, l->identity.node);
     struct identity_note note = self_check_note(c);
+    unsigned count = 1;
 
     if (cluster_features(c) == 0 || !(l->identity.is_capable || (to != NULL && identity_is_tracked(to))))
         return 0;
@@ -314,7 +320,8 @@ unsigned admission_write(const struct cluster *c, const struct link *l, struct b
     if (to != NULL)
         address_note(c, to, &note);
     identity_note_write(&note, message);
-    return 1 + version_leaps_write(c, l->identity.remembered_version, message);
+    count += identity_cluster_write(cluster_identity_get(c), message);
+    return count + version_leaps_write(c, l->identity.remembered_version, message);
 }
 
 struct node *admission_uninformed_witness(struct cluster *c)

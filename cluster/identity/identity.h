@@ -18,6 +18,9 @@ enum {
     IDENTITY_BUG_PEER_STARTS_IGNORED = 1 << 5, /* it may have skipped the state that this node remembers of it */
     IDENTITY_BUG_UNVERIFIED_TRUSTED = 1 << 6,  /* it is admitted if this node remembers too little to tell */
     IDENTITY_BUG_STRANGER_TRUSTED = 1 << 7,    /* a MEET with an unknown node of a cloned cluster succeeds */
+    IDENTITY_BUG_CLUSTERS_MERGE = 1 << 8,      /* a node listens to nodes of another cluster */
+    IDENTITY_BUG_ONLY_ID_TRUSTED = 1 << 9,     /* a master that returns with nothing but its ID is admitted */
+    IDENTITY_BUG_ANSWER_FORGOTTEN = 1 << 10,   /* in a group, the process at the listed address is exempt only while its link lasts */
 };
 
 enum identity_status {

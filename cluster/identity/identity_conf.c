@@ -2,7 +2,7 @@
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
  *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [unseenAddress 1] [gapHistory N gapStart N] [foundEnd N]
- *     [leap-VERSION-GENERATION-POSITION TO]... [ranUntil MS] [introduced-ID 1]... [seen-ID-GENERATION-POSITION VERSION]...
+ *     [clusterIdentity N] [leap-VERSION-GENERATION-POSITION TO]... [ranUntil MS] [introduced-ID 1]... [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 
@@ -39,6 +39,8 @@ void identity_conf_print(const struct cluster *c, struct buf *out)
                           (unsigned long long)c->identity->gap.start);
     if (c->identity->keeps_found)
         buf_append_format(out, " foundEnd %llu", (unsigned long long)c->identity->found.log_position);
+    if (c->identity->cluster != 0)
+        buf_append_format(out, " clusterIdentity %llu", (unsigned long long)c->identity->cluster);
     version_leaps_print(c, out);
     for (size_t i = 1; i < c->node_count; i++)
         if (c->nodes[i]->identity.was_introduced && c->nodes[i]->identity.highest.version == 0)
@@ -120,6 +122,8 @@ bool identity_conf_load(struct cluster *c, struct slice name, uint64_t value)
         c->identity->gap.start = value;
     else if (slice_equal(name, SLICE_LITERAL("foundEnd")))
         load_found_end(c->identity, value);
+    else if (slice_equal(name, SLICE_LITERAL("clusterIdentity")))
+        c->identity->cluster = value <= CLUSTER_IDENTITY_MAX && !cluster_is_group(c) ? value : 0;
     else
         return version_leaps_load(c, name, value) || load_watermark(c, name, value) || load_introduced(c, name);
     return true;

@@ -38,6 +38,9 @@ struct identity_state {
     struct version_leap leaps[VERSION_LEAPS_MAX]; /* the oldest first */
     unsigned leap_count;
     msec_t ran_until; /* the last confirmed process was still running then; 0: not known */
+    uint64_t cluster; /* the cluster identity (rule 15); 0: none */
+
+    bool has_freed_slots; /* by CLUSTER DELSLOTS or FLUSHSLOTS, and some have had no owner since */
 
     uint64_t recovery_run; /* the run in which the last recovery began */
 

@@ -8,6 +8,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/identity/admission.h"
 #include "cluster/identity/clone_signs.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/identity/self_check.h"
 #include "cluster/model/action.h"
 #include "cluster/region/region.h"
@@ -68,31 +69,21 @@ static bool refuses_usurper(struct cluster *c, const struct codec_header *h, boo
     return true;
 }
 
-/* A node without slots does not say which slots its cluster has, but it says whether that cluster serves. */
-static bool competes_for_slots(const struct cluster *c, const struct codec_header *h)
+/* Redis and older releases have no identity to show. If their cluster serves, it has slots that this one has too. */
+static bool looks_foreign(const struct cluster *c, const struct codec_header *h, struct slice message)
 {
-    for (unsigned slot = 0; slot < SLOTS; slot++)
-        if (bit_get(h->slots, slot) && c->owner[slot] != NULL)
-            return true;
-    return c->assigned_count == SLOTS && h->state == 0;
-}
-
-static bool has_working_peer(const struct cluster *c)
-{
-    for (size_t i = 1; i < c->node_count; i++)
-        if (!node_is(c->nodes[i], NODE_HANDSHAKE | NODE_PFAIL | NODE_FAIL))
-            return true;
-    return false;
-}
-
-/* Rule 15. Gossip would introduce the other masters, whose epochs may be greater than the sender's. */
-static bool refuses_other_cluster(struct cluster *c, const struct codec_header *h, struct slice message)
-{
-    if (cluster_is_group(c) || node_find(c, h->sender) != NULL || !region_generations_match(h->generation, c->generation))
+    if ((h->features & CODEC_FEATURE_IDENTITY) != 0 || !region_generations_match(h->generation, c->generation))
         return false;
     if (removal_has(c, h->sender) || (h->master[0] != '\0' && node_find(c, h->master) != NULL)) /* a former member */
         return false;
-    if (!has_working_peer(c) || !competes_for_slots(c, h) || !gossip_names_only_strangers(c, h, message))
+    return cluster_identity_get(c) != 0 && c->assigned_count == SLOTS && h->state == 0 &&
+           gossip_names_only_strangers(c, h, message);
+}
+
+/* Rule 15. Gossip would introduce the other masters, whose epochs may be greater than the sender's. */
+static bool refuses_other_cluster(struct cluster *c, const struct codec_header *h, const struct identity_note *note, struct slice message)
+{
+    if (node_find(c, h->sender) != NULL || !(cluster_identity_conflicts(c, note) || looks_foreign(c, h, message)))
         return false;
     action_log(c, LOG_WARNING,
                "Refusing to meet the unknown node %s with port %u, because it belongs to another cluster with the same slots", h->sender,
@@ -100,35 +91,40 @@ static bool refuses_other_cluster(struct cluster *c, const struct codec_header *
     return true;
 }
 
-/* The answer lets a Cairn node of another cluster refuse in turn. It would otherwise repeat the MEET, until a restart lets one through. */
-static bool refuses_meet(struct cluster *c, struct link *l, const struct codec_header *h, struct slice message)
+/* A first MEET has no note. If its sender seems to be of another cluster, the answer shows it that, so it logs the reason and gives up. */
+static bool refuses_meet(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
+                         struct slice message)
 {
-    if (!refuses_other_cluster(c, h, message))
-        return refuses_usurper(c, h, false);
-    if ((h->features & CODEC_FEATURE_IDENTITY) != 0)
+    if (!refuses_other_cluster(c, h, note, message) && !refuses_usurper(c, h, false))
+        return false;
+    if (l->identity.is_capable && cluster_identity_get(c) != 0 && gossip_names_only_strangers(c, h, message))
         message_send_ping(c, l, CODEC_PONG);
+    return true;
+}
+
+static bool refuses_answer(struct cluster *c, const struct link *l, const struct codec_header *h, const struct identity_note *note,
+                           struct slice message)
+{
+    if ((h->type == CODEC_PONG && refuses_other_cluster(c, h, note, message)) || refuses_usurper(c, h, true))
+        return true;
+    if (node_find(c, h->sender) != NULL || !clone_signs_in_stranger(c, h, note, message))
+        return false;
+    action_log(c, LOG_WARNING, "Ignoring the unknown node %s at %s:%u, because it belongs to a clone of this cluster", h->sender,
+               l->node->ip, h->port);
     return true;
 }
 
 bool unknown_node_takes_message(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
                                 struct slice message)
 {
-    struct node *met = l->node;
-
     if (cluster_features(c) == 0)
         return false;
     if (link_is_inbound(l)) {
         meet_again(c, l, h, note);
-        return h->type == CODEC_MEET && refuses_meet(c, l, h, message);
+        return h->type == CODEC_MEET && refuses_meet(c, l, h, note, message);
     }
-    if (node_is(met, NODE_HANDSHAKE) && ((h->type == CODEC_PONG && refuses_other_cluster(c, h, message)) || refuses_usurper(c, h, true))) {
-        handshake_remove_node(c, met);
-        return true;
-    }
-    if (!node_is(met, NODE_HANDSHAKE) || node_find(c, h->sender) != NULL || !clone_signs_in_stranger(c, h, note, message))
+    if (!node_is(l->node, NODE_HANDSHAKE) || !refuses_answer(c, l, h, note, message))
         return false;
-    action_log(c, LOG_WARNING, "Ignoring the unknown node %s at %s:%u, because it belongs to a clone of this cluster", h->sender, met->ip,
-               h->port);
-    handshake_remove_node(c, met);
+    handshake_remove_node(c, l->node);
     return true;
 }

@@ -436,6 +436,9 @@ void codec_read_extensions(struct slice m, struct codec_extensions *out)
         case CODEC_EXT_LEAPS:
             out->leaps = e.body;
             break;
+        case CODEC_EXT_CLUSTER:
+            out->cluster = e.body;
+            break;
         case CODEC_EXT_CLAIM:
             if (e.body.size < 8 + CODEC_SLOTS_SIZE || get64(e.body.data) > CODEC_EPOCH_MAX)
                 break;

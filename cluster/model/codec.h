@@ -73,6 +73,7 @@ enum {
     CODEC_EXT_IDENTITY = 0x6369,   /* Cairn's own: struct identity_note */
     CODEC_EXT_STANDBY = 0x636a,    /* Cairn's own: the name of the standby region, which gossip has no room for */
     CODEC_EXT_LEAPS = 0x636b,      /* Cairn's own: the sender's earlier starts, each a struct version_leap */
+    CODEC_EXT_CLUSTER = 0x636c,    /* Cairn's own: the sender's cluster identity */
 };
 
 /* What the sender of a message can do beyond Redis 7; the last byte of the message flags, which Redis leaves zero. Never renumber. */
@@ -179,6 +180,7 @@ struct codec_extensions {
     struct slice hello;  /* the body of CODEC_EXT_GROUP; borrowed */
     struct slice identity; /* the body of CODEC_EXT_IDENTITY; borrowed */
     struct slice leaps;    /* the body of CODEC_EXT_LEAPS; borrowed */
+    struct slice cluster;  /* the body of CODEC_EXT_CLUSTER; borrowed */
     bool has_shard_id;
     char shard_id[CLUSTER_ID_SIZE + 1];
     char hostname[CLUSTER_NAME_SIZE];

@@ -12,6 +12,8 @@
  * The fields from offset 56 on are usually zero. Trailing ones that are zero are left out.
  *
  * CODEC_EXT_LEAPS has 28 bytes for each leap: a watermark (20) and a version (8).
+ *
+ * CODEC_EXT_CLUSTER has the cluster identity (8).
  */
 #include "cluster/model/identity_note.h"
 
@@ -162,4 +164,23 @@ unsigned identity_leaps_read(struct slice body, struct version_leap out[VERSION_
         out[count].to = take(&at, 8);
     }
     return count;
+}
+
+unsigned identity_cluster_write(uint64_t identity, struct buf *message)
+{
+    uint8_t body[WORD], *at = body;
+
+    if (identity == 0)
+        return 0;
+    put(&at, identity, WORD);
+    codec_write_extension_bytes(message, CODEC_EXT_CLUSTER, slice_of(body, sizeof body));
+    return 1;
+}
+
+uint64_t identity_cluster_read(struct slice body)
+{
+    const uint8_t *at = body.data;
+    const uint64_t identity = body.size >= WORD ? take(&at, WORD) : 0;
+
+    return identity <= CLUSTER_IDENTITY_MAX ? identity : 0;
 }

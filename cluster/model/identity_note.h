@@ -49,6 +49,9 @@ enum identity_verdict {
     IDENTITY_OUTDATED = 3,  /* the process has missed what the node has done since */
 };
 
+/* A cluster identity must fit a signed number in nodes.conf. */
+#define CLUSTER_IDENTITY_MAX (UINT64_MAX / 2)
+
 struct identity_note {
     uint64_t run; /* a random number that identifies the sender's process; 0: there is no note */
     unsigned flags;
@@ -63,8 +66,13 @@ struct identity_note {
     uint64_t history, log_end; /* from a replica to its master; the history is 0 unless it could take over */
     struct sync_commit commit; /* likewise: the last that a master has announced to the replica */
 
-    struct slice leaps; /* the body of CODEC_EXT_LEAPS in the same message; borrowed, and not kept with the note */
+    /* From other extensions of the same message. The first two are borrowed, and not kept with the note. */
+    struct slice leaps;   /* the body of CODEC_EXT_LEAPS */
+    const char *shard_id; /* NULL: none */
+    uint64_t cluster;     /* the cluster identity; 0: none */
 };
+
+enum peer_cluster { PEER_CLUSTER_UNKNOWN, PEER_CLUSTER_SAME, PEER_CLUSTER_OTHER };
 
 /* What identity/ knows about one node. */
 struct identity_contact {
@@ -73,6 +81,8 @@ struct identity_contact {
     uint64_t rival;            /* the last process that was refused in its favour */
     uint64_t dialled;          /* the last process that has answered at the node's present address */
     bool was_introduced;       /* by gossip or a handshake, and not by an older release's nodes.conf; saved until there is a watermark */
+
+    enum peer_cluster cluster; /* by its last note since this node's start */
 
     msec_t answered_at;            /* its last PONG since this node's check began; 0: none */
     enum identity_verdict verdict; /* in that PONG */
@@ -101,5 +111,11 @@ void identity_leaps_write(const struct version_leap *leaps, unsigned count, stru
 
 /* Reads outside bytes. Returns the number of leaps. */
 unsigned identity_leaps_read(struct slice body, struct version_leap out[VERSION_LEAPS_MAX]);
+
+/* Appends the extension CODEC_EXT_CLUSTER to a message, unless the identity is 0. Returns the number of extensions written. */
+unsigned identity_cluster_write(uint64_t identity, struct buf *message);
+
+/* Reads outside bytes. Returns 0 if they are not a valid identity. */
+uint64_t identity_cluster_read(struct slice body);
 
 #endif

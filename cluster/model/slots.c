@@ -208,6 +208,13 @@ static unsigned find_bit(const uint8_t *bits, unsigned s, bool value)
     return SLOTS;
 }
 
+bool slots_are_none(const uint8_t bits[SLOT_BYTES])
+{
+    static const uint8_t none[SLOT_BYTES];
+
+    return memcmp(bits, none, SLOT_BYTES) == 0;
+}
+
 bool slots_next_range(const uint8_t *bits, unsigned *next, slot_t *first, slot_t *last)
 {
     unsigned s = find_bit(bits, *next, true);

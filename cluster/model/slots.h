@@ -52,6 +52,8 @@ static inline bool slots_retained(const struct cluster *c, slot_t slot)
 /* The job that offers the departing slot is running in this process. That ends when the slot stays or changes hands. */
 void slots_set_offered(struct cluster *c, slot_t slot, bool offered);
 
+bool slots_are_none(const uint8_t bits[SLOT_BYTES]);
+
 /* The next run of set bits at or after *next, which starts at 0 and moves behind it; false at the end. */
 bool slots_next_range(const uint8_t *bits, unsigned *next, slot_t *first, slot_t *last);
 

@@ -6,6 +6,7 @@
 #include "cluster/bus/message.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/model/node.h"
+#include "cluster/model/slots.h"
 #include "cluster/ownership/departure.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -88,11 +89,9 @@ void missed_claim_on_request(struct cluster *c, struct node *candidate, const st
 
 void missed_claim_on_header(struct cluster *c, struct node *sender, const struct codec_header *h)
 {
-    static const uint8_t none[SLOT_BYTES];
     const struct node *master = sender->master;
 
-    if (master != NULL && node_is_voter(master) && node_is(master, NODE_FAIL) && !node_is_standby(sender) &&
-        memcmp(h->slots, none, SLOT_BYTES) == 0)
+    if (master != NULL && node_is_voter(master) && node_is(master, NODE_FAIL) && !node_is_standby(sender) && slots_are_none(h->slots))
         missed_claim_on_request(c, sender, h);
 }
 

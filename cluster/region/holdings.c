@@ -7,6 +7,7 @@
 
 #include "base/num.h"
 #include "cluster/model/ranges.h"
+#include "cluster/model/slots.h"
 
 enum { BITMAP_TEXT_BYTES = 1 + 2 * SLOT_BYTES };
 
@@ -20,13 +21,6 @@ static uint64_t word_at(const uint8_t *slots, size_t at)
 
     memcpy(&word, slots + at, sizeof word);
     return word;
-}
-
-static bool is_empty(const uint8_t *slots)
-{
-    static const uint8_t none[SLOT_BYTES];
-
-    return memcmp(slots, none, SLOT_BYTES) == 0;
 }
 
 void slot_mask_add(uint8_t slots[SLOT_BYTES], const uint8_t other[SLOT_BYTES])
@@ -101,7 +95,7 @@ bool holdings_subtract(struct holdings *h, const struct holdings *other, bool if
             if (order > 0 || (order == 0 && if_equal))
                 slot_mask_remove(h->parts[i].slots, other->parts[k].slots);
         }
-        is_left = is_left || !is_empty(h->parts[i].slots);
+        is_left = is_left || !slots_are_none(h->parts[i].slots);
     }
     return is_left;
 }
@@ -137,7 +131,7 @@ bool holdings_same_slots(const struct holdings *a, const struct holdings *b)
 /* When all parts are in use, the newest one takes the later stamp too. That is safe, because its slots are still complete. */
 static void add_leaving(struct holdings *h, struct holdings_part *part)
 {
-    if (is_empty(part->slots))
+    if (slots_are_none(part->slots))
         return;
     if (h->leaving_count + 1 < HOLDINGS_PARTS_MAX)
         h->leaving_count++;
@@ -158,7 +152,7 @@ void holdings_apply(struct holdings *h, const struct holdings_change *change)
     }
     h->leaving_count = 0;
     for (size_t i = 1; i <= count; i++)
-        if (!is_empty(h->parts[i].slots) && ++h->leaving_count != i)
+        if (!slots_are_none(h->parts[i].slots) && ++h->leaving_count != i)
             h->parts[h->leaving_count] = h->parts[i];
     if (!has_stamp)
         return;
@@ -173,7 +167,7 @@ static void print_slots(const uint8_t *slots, struct buf *out)
 {
     const size_t start = out->size;
 
-    if (!is_empty(slots))
+    if (!slots_are_none(slots))
         ranges_print(slots, out);
     if (out->size - start <= BITMAP_TEXT_BYTES)
         return;
@@ -217,7 +211,7 @@ static bool parse_part(struct slice text, struct holdings_part *out)
     return num_parse_u64(slice_take(&text, '.'), &s->generation) && s->generation <= UINT32_MAX &&
            num_parse_u64(slice_take(&text, '.'), &s->clock) && s->clock <= STAMP_CLOCK_MAX &&
            num_parse_i64(slice_take(&text, '='), &s->unix_ms) && s->unix_ms >= 0 && parse_slots(text, out->slots) &&
-           (s->generation != 0 || is_empty(out->slots));
+           (s->generation != 0 || slots_are_none(out->slots));
 }
 
 bool holdings_parse(struct slice text, struct holdings *out)

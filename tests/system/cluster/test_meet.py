@@ -1,12 +1,12 @@
-"""CLUSTER MEET when only one side completes its handshake, or when the sender has slots that the receiver serves."""
+"""CLUSTER MEET when only one side completes its handshake, when the sender has slots that the receiver serves, and between two clusters."""
 import time
 
 from harness.cluster import Cluster
 from harness.cluster_tool import tool
 from harness.moving_replicas import add_replica
 from harness.peers import program
-from harness.runner import equal, skip, test
-from harness.server import free_port, must, subject_is_redis, wait_until
+from harness.runner import equal, skip, test, true
+from harness.server import Server, free_port, must, subject_is_redis, wait_until
 
 
 def joins_once_it_can_be_reached(peer_program: str | None) -> None:
@@ -83,6 +83,19 @@ def _() -> None:
         equal([member.info("replication")["role"], cluster.info(member)["cluster_known_nodes"]], ["master", "2"])
 
 
+def wait_identity(*clusters: Cluster) -> None:
+    for node in (node for cluster in clusters for node in cluster.nodes):
+        wait_until(lambda: node.info("repair")["cluster_identity"] != "0", 30, "the node has its cluster's identity")
+
+
+def meet(node: Server, other: Server) -> None:
+    must(node, "CLUSTER", "MEET", "127.0.0.1", other.port)
+
+
+def lists_any(cluster: Cluster, members: list[Server], others: list[Server]) -> bool:
+    return any(cluster.id_of(other) in cluster.table(member) for member in members for other in others)
+
+
 @test("a mistaken MEET does not merge two clusters, whether a master, a replica or a spare sends or receives it", seconds=120)
 def _() -> None:
     with Cluster(3) as first, Cluster(3) as second:
@@ -91,6 +104,7 @@ def _() -> None:
             must(cluster.add_server(), "CLUSTER", "MEET", "127.0.0.1", cluster.nodes[0].port)
             cluster.wait_ok()
             wait_until(lambda: all(len(cluster.table(node)) == 5 for node in cluster.nodes), 30, "all nodes know the spare")
+        wait_identity(first, second)
         maps = [cluster.slot_map(cluster.nodes[0]) for cluster in (first, second)]
         for sender, receiver in zip(second.nodes, reversed(first.nodes)):
             must(sender, "CLUSTER", "MEET", "127.0.0.1", receiver.port)
@@ -99,6 +113,64 @@ def _() -> None:
         for cluster, slots in zip((first, second), maps):
             equal([cluster.slot_map(node) for node in cluster.nodes], [slots] * 5)
         equal({len(first.table(node)) for node in first.nodes}, {5})
+
+
+@test("an empty node that meets two clusters at once, or is met by both, joins only one")
+def _() -> None:
+    with Cluster(3) as first, Cluster(3) as second, Cluster(2, create=False) as empty:
+        wait_identity(first, second)
+        maps = [cluster.slot_map(cluster.nodes[0]) for cluster in (first, second)]
+        sender, receiver = empty.nodes
+        for member in first.nodes[0], second.nodes[1]:
+            meet(sender, member)
+            meet(member, receiver)
+        for node in empty.nodes:
+            wait_until(lambda: "belongs to another cluster" in node.log_tail(100), 30, "it refuses one cluster")
+            wait_until(lambda: empty.info(node)["cluster_state"] == "ok", 30, "it has joined the other")
+            equal(empty.slot_map(node) in maps, True)
+        equal(lists_any(first, first.nodes, second.nodes) or lists_any(first, second.nodes, first.nodes), False)
+
+
+@test("a node that was reset and has joined another cluster counts as failed in its former one, which can remove it", seconds=120)
+def _() -> None:
+    with Cluster(3, cluster_node_timeout=2000) as former, Cluster(3) as present:
+        members, node = list(former.nodes), add_replica(former, former.nodes[0])
+        wait_identity(former, present)
+        slots = {member: former.table(member)[former.id_of(member)]["slots"] for member in members}
+        must(node, "CLUSTER", "RESET", "SOFT")
+        meet(node, present.nodes[0])
+        wait_until(lambda: present.info(node)["cluster_state"] == "ok", 30, "it has joined")
+        tool("rebalance", present.nodes[0].address)
+        must(node, "CLUSTER", "BUMPEPOCH")
+        wait_until(lambda: "has joined another cluster" in members[0].log_tail(100), 30, "its former master notices")
+        meet(node, members[0])
+        wait_until(lambda: "fail" in former.table(members[0])[former.id_of(node)]["flags"], 30, "it counts as failed")
+        equal({member: former.table(member)[former.id_of(member)]["slots"] for member in members}, slots)
+        equal(lists_any(former, members, present.nodes), False)
+        true("has joined another cluster" in (text := tool("check", members[0].address, status=1)), text)
+        tool("remove", members[0].address, former.id_of(node))
+        equal([lists_any(former, members, [node]), len(former.table(node))], [False, 4])
+
+
+@test("a cluster refuses the MEET of a Redis cluster")
+def _() -> None:
+    with Cluster(3) as cluster, Cluster(3, binaries=[program("redis-server", "redis-server")] * 3) as redis:
+        wait_identity(cluster)
+        meet(redis.nodes[0], cluster.nodes[1])
+        wait_until(lambda: "belongs to another cluster" in cluster.nodes[1].log_tail(100), 30, "a refusal")
+        equal(lists_any(cluster, cluster.nodes, redis.nodes) or lists_any(cluster, redis.nodes, cluster.nodes), False)
+
+
+@test("two clusters can be merged after each has given up the other's slots")
+def _() -> None:
+    with Cluster(3) as low, Cluster(3) as high:
+        wait_identity(low, high)
+        for nodes, unwanted in (low.nodes[::-1], (10923, 16383)), (high.nodes, (0, 10922)):
+            for node in nodes:      # the owners first, because the others would learn the slots again
+                must(node, "CLUSTER", "DELSLOTSRANGE", *unwanted)
+        meet(low.nodes[0], high.nodes[2])
+        for node in low.nodes + high.nodes:
+            wait_until(lambda: low.info(node)["cluster_state"] == "ok" and len(low.table(node)) == 6, 30, "one cluster")
 
 
 @test("new nodes that know only each other can join a cluster, and so can a cluster with other slots")

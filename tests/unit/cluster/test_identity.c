@@ -489,7 +489,8 @@ static void mutate(struct rng *rng, struct slice text, struct buf *out)
 START_TEST(note__with_random_damage_is_refused_or_written_again_with_the_same_meaning)
 {
     enum { HEAD = 8 };
-    const struct identity_note valid = {1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12, {13, 14}, {0}};
+    const struct identity_note valid = {
+        1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12, {13, 14}, {0}, NULL, 0};
     struct buf first = {0}, bytes = {0};
     struct rng rng;
 
@@ -534,6 +535,28 @@ START_TEST(leaps__with_random_damage_are_read_within_their_bytes_and_written_aga
         identity_leaps_write(leaps, (unsigned)count, &again);
         ck_assert(count == (bytes.size / LEAP_SIZE < VERSION_LEAPS_MAX ? bytes.size / LEAP_SIZE : VERSION_LEAPS_MAX) &&
                   memcmp(again.data + HEAD, bytes.data, count * LEAP_SIZE) == 0);
+    }
+    buf_free(&first);
+    buf_free(&bytes);
+    buf_free(&again);
+}
+END_TEST
+
+START_TEST(cluster_identity__with_random_damage_is_absent_or_written_again_unchanged)
+{
+    enum { HEAD = 8, SIZE = 8 };
+    struct buf first = {0}, bytes = {0}, again = {0};
+    struct rng rng;
+
+    rng_seed(&rng, suite_seed(1));
+    identity_cluster_write(CLUSTER_IDENTITY_MAX, &first);
+    for (unsigned i = 0; i < FUZZ_RUNS; i++) {
+        mutate(&rng, slice_of(first.data + HEAD, first.size - HEAD), &bytes);
+        const uint64_t identity = identity_cluster_read(buf_slice(&bytes));
+
+        buf_clear(&again);
+        ck_assert(identity <= CLUSTER_IDENTITY_MAX && identity_cluster_write(identity, &again) == (identity != 0));
+        ck_assert(identity == 0 || (bytes.size >= SIZE && memcmp(again.data + HEAD, bytes.data, SIZE) == 0));
     }
     buf_free(&first);
     buf_free(&bytes);
@@ -610,6 +633,7 @@ int main(void)
     tcase_add_test(tests, removal__keeps_the_newest_entries_of_a_full_list);
     tcase_add_test(tests, note__with_random_damage_is_refused_or_written_again_with_the_same_meaning);
     tcase_add_test(tests, leaps__with_random_damage_are_read_within_their_bytes_and_written_again_unchanged);
+    tcase_add_test(tests, cluster_identity__with_random_damage_is_absent_or_written_again_unchanged);
     tcase_add_loop_test(tests, leaps__that_were_saved_without_the_log_prove_nothing_about_it, 0, 2);
     tcase_add_test(tests, removals__with_random_damage_leave_a_list_that_survives_a_restart);
     return suite_run("identity", tests);

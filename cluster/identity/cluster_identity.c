@@ -1,0 +1,129 @@
+/*
+ * cluster_identity.c - see cluster_identity.h.
+ *
+ * (1) A node takes the identity with the first note that has one, before it reads any gossip of that message. So a new node that meets two
+ *     clusters belongs to one of them, and never tells one of the other's nodes.
+ * (2) Nodes that share slots never split. If they have drawn two identities, as both sides of a partition can, the lower one prevails.
+ * (3) Only a PING, PONG or MEET has a note, and the first one to a new peer has none. So the last note of a node decides for these too.
+ */
+#include "cluster/identity/cluster_identity.h"
+
+#include "cluster/bus/message.h"
+#include "cluster/model/action.h"
+#include "cluster/region/region.h"
+
+static void set_identity(struct cluster *c, uint64_t identity)
+{
+    if (identity != c->identity->cluster)
+        cluster_changed_heard(c);
+    c->identity->cluster = identity;
+}
+
+uint64_t cluster_identity_get(const struct cluster *c)
+{
+    return c->identity->has_freed_slots && c->assigned_count < SLOTS ? 0 : c->identity->cluster;
+}
+
+bool cluster_identity_conflicts(const struct cluster *c, const struct identity_note *note)
+{
+    const uint64_t own = cluster_identity_get(c);
+
+    return own != 0 && note->cluster != 0 && own != note->cluster && !identity_has_bug(c, IDENTITY_BUG_CLUSTERS_MERGE);
+}
+
+/* Invariant 2. A node that has been reset may still have slots in this node's map, but it has a new shard ID and has forgotten its peers. */
+static bool shares_slots(const struct cluster *c, const struct node *n, const struct identity_note *note)
+{
+    if (note->addressee != identity_note_addressee(c->myself->id) || note->shard_id == NULL)
+        return false;
+    return node_is_voter(n->master != NULL ? n->master : n) && strcmp(note->shard_id, n->shard_id) == 0;
+}
+
+/* Only an answer at the node's address counts against it, because another process may have its ID. */
+static bool is_foreign(struct cluster *c, const struct link *l, struct node *n, const struct identity_note *note)
+{
+    if (!cluster_identity_conflicts(c, note) || shares_slots(c, n, note))
+        return false;
+    if (l == n->out && n->identity.cluster != PEER_CLUSTER_OTHER) {
+        action_log(c, LOG_WARNING, "Ignoring node %s at %s:%u, because it has joined another cluster. Remove it from this one", n->id,
+                   node_host(c, n), n->port);
+        n->identity.cluster = PEER_CLUSTER_OTHER;
+    }
+    return true;
+}
+
+/* A node of another generation changes nothing here, and must be heard so that one of the two regions gives way. */
+bool cluster_identity_takes_message(struct cluster *c, struct link *l, struct node *sender, const struct codec_header *h,
+                                    const struct identity_note *note)
+{
+    if (!region_generations_match(h->generation, c->generation) || !is_foreign(c, l, sender, note))
+        return false;
+    sender->features |= CODEC_FEATURE_IDENTITY; /* so the next link to it begins with a note */
+    if (link_is_inbound(l) && (h->type == CODEC_PING || h->type == CODEC_MEET))
+        message_send_ping(c, l, CODEC_PONG);
+    return true;
+}
+
+static bool prevails(const struct cluster *c, const struct node *sender, const struct identity_note *note)
+{
+    if (c->identity->cluster == 0)
+        return true;
+    return node_is_voter(sender) && shares_slots(c, sender, note) && (!node_is_voter(c->myself) || note->cluster < c->identity->cluster);
+}
+
+bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct identity_note *note)
+{
+    if (cluster_is_group(c) || cluster_features(c) == 0)
+        return true;
+    if (note->run != 0 || !l->identity.is_capable)
+        sender->identity.cluster = PEER_CLUSTER_SAME;
+    if (note->cluster != 0 && prevails(c, sender, note))
+        set_identity(c, note->cluster);
+    return sender->identity.cluster == PEER_CLUSTER_SAME;
+}
+
+static bool has_peer(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (!node_is(c->nodes[i], NODE_HANDSHAKE))
+            return true;
+    return false;
+}
+
+/* Any of them could have told this node of an identity. */
+static bool has_heard_working_peers(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (!node_is(c->nodes[i], NODE_HANDSHAKE | NODE_PFAIL | NODE_FAIL) && !identity_has_admitted(c, c->nodes[i]))
+            return false;
+    return true;
+}
+
+static bool may_draw_identity(const struct cluster *c)
+{
+    if (cluster_is_group(c) || cluster_features(c) == 0 || !c->is_confirmed)
+        return false;
+    return c->owner[0] == c->myself && c->assigned_count == SLOTS && has_heard_working_peers(c);
+}
+
+void cluster_identity_tick(struct cluster *c)
+{
+    c->identity->has_freed_slots &= c->assigned_count < SLOTS;
+    if (!has_peer(c)) {
+        cluster_identity_forget(c);
+    } else if (c->identity->cluster == 0 && may_draw_identity(c)) {
+        set_identity(c, 1 + rng_below(&c->identity->rng, CLUSTER_IDENTITY_MAX));
+        cluster_tell_all(c, 1);
+    }
+}
+
+void cluster_identity_forget(struct cluster *c)
+{
+    set_identity(c, 0);
+    c->identity->has_freed_slots = false;
+}
+
+void cluster_identity_suspend(struct cluster *c)
+{
+    c->identity->has_freed_slots = c->identity->cluster != 0;
+}

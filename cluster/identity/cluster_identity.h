@@ -1,0 +1,37 @@
+/*
+ * cluster_identity.h - the random number that tells one cluster from another (rule 15). A replica group has its list instead.
+ */
+#ifndef CAIRN_CLUSTER_IDENTITY_CLUSTER_IDENTITY_H
+#define CAIRN_CLUSTER_IDENTITY_CLUSTER_IDENTITY_H
+
+#include "cluster/identity/identity_state.h"
+
+/* 0 if this node has none. */
+uint64_t cluster_identity_get(const struct cluster *c);
+
+/* Whether the sender of this note belongs to another cluster. */
+bool cluster_identity_conflicts(const struct cluster *c, const struct identity_note *note);
+
+/*
+ * Looks at every message that has a known node's ID. If it returns true, that node belongs to another cluster now, and nothing else may
+ * use the message.
+ */
+bool cluster_identity_takes_message(struct cluster *c, struct link *l, struct node *sender, const struct codec_header *h,
+                                    const struct identity_note *note);
+
+/*
+ * Learns from a message of an admitted process, or from one that completes a handshake with `sender`. Returns false if the sender has yet
+ * to show that it belongs to this cluster. It is then answered, but what it says must change nothing.
+ */
+bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct identity_note *note);
+
+/* Draws the identity of a new cluster, and gives it up when the last peer has been forgotten. */
+void cluster_identity_tick(struct cluster *c);
+
+/* For CLUSTER RESET. */
+void cluster_identity_forget(struct cluster *c);
+
+/* An operator has freed slots, perhaps to merge two clusters. This node has no identity until all slots have owners again. */
+void cluster_identity_suspend(struct cluster *c);
+
+#endif
