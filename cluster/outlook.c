@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "cluster/bus/link.h"
 #include "cluster/failover/standing.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/placement/repair_pause.h"
 #include "cluster/placement/risk.h"
 #include "cluster/sync/sync_shard.h"
@@ -104,6 +105,7 @@ void outlook_get(const struct cluster *c, struct outlook *out)
 {
     *out = (struct outlook){
         .bus_port = c->myself->bus_port,
+        .identity = cluster_identity_get(c),
         .resets = c->bus->resets,
         .is_alone = c->node_count == 1,
         .knows_slots = c->assigned_count > 0,

@@ -12,6 +12,7 @@ enum { OUTLOOK_COPIES_MIN = 2 }; /* of each shard, unless a directive names the 
 struct outlook {
     char id[CLUSTER_ID_SIZE + 1];
     uint16_t bus_port; /* as it is announced */
+    uint64_t identity; /* of the cluster; 0: it has none yet */
     uint64_t resets;   /* how often CLUSTER RESET has run since the start */
     uint64_t digest;   /* changes with the members, and with their roles, slots and health */
 

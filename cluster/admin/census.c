@@ -5,6 +5,7 @@
  * (2) An address is not an identity. A member counts as silent if another node answers at its address.
  * (3) So does a node of production if the seed is in a rehearsal, and the reverse. No job can therefore reach from one into the other.
  * (4) So does a node that follows other processes with the members' IDs. Clones of some machines still list the rest of production.
+ * (5) So does a node with another cluster identity. It has been reset and reused, and a job must not take it from its new cluster.
  */
 #include "cluster/admin/census.h"
 
@@ -237,6 +238,16 @@ static bool find_twin(const struct census *c, struct slice nodes, struct net_end
     return is_found;
 }
 
+/* Rule 5. Two regions that are both active may each have drawn an identity, and the tools must still see both. */
+static bool has_other_identity(const struct census *c, const struct census_node *n, struct slice info)
+{
+    const uint64_t identity = info_text_number(info, "cluster_identity");
+
+    if (identity == 0 || c->identity == 0 || identity == c->identity)
+        return false;
+    return !n->row.is_standby || !info_text_is(info, "region_name", n->row.region);
+}
+
 static void read_report(const struct census *c, const struct census_options *o, struct census_node *n, struct net_call *call)
 {
     const struct slice info = bulk_of(call, ASK_INFO);
@@ -260,8 +271,13 @@ static void read_report(const struct census *c, const struct census_options *o, 
         snprintf(n->problem, sizeof n->problem, "%s", c->is_rehearsal ? "it is not part of the rehearsal" : "it is in a rehearsal");
         return;
     }
-    n->has_twins = n->is_member && find_twin(c, bulk_of(call, ASK_NODES), &twin);
-    if (n->has_twins) {
+    if (n->is_member && has_other_identity(c, n, info)) {
+        snprintf(n->problem, sizeof n->problem, "it has joined another cluster");
+        n->is_in_other_cluster = true;
+        return;
+    }
+    if (n->is_member && find_twin(c, bulk_of(call, ASK_NODES), &twin)) {
+        n->is_in_other_cluster = true;
         snprintf(n->problem, sizeof n->problem, "it belongs to another cluster with the same node IDs, which includes %.100s:%u", twin.host,
                  twin.port);
         return;
@@ -398,6 +414,7 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
                      struct census *c)
 {
     c->kind = census_kind_of(bulk_of(seed, ASK_INFO));
+    c->identity = info_text_number(bulk_of(seed, ASK_INFO), "cluster_identity");
     c->is_rehearsal = info_text_is(bulk_of(seed, ASK_INFO), "region_rehearsal", "1");
     c->nodes = xcalloc(t->count + o->candidate_count, sizeof *c->nodes);
     c->candidates = xcalloc(o->candidate_count + 1, sizeof *c->candidates);

@@ -32,7 +32,7 @@ struct census_node {
     struct node_row row;          /* as the seed lists it, or as a candidate lists itself */
     bool is_member;               /* the seed lists it */
     bool knows_only_strangers;    /* a candidate that knows other nodes, but no member */
-    bool has_twins;               /* it follows other processes with the members' IDs, and counts as silent */
+    bool is_in_other_cluster;     /* it has joined one, or follows other processes with the members' IDs. It counts as silent */
 
     bool answered;
     char problem[NET_CALL_PROBLEM_SIZE]; /* why it has not answered */
@@ -46,6 +46,7 @@ struct census_node {
 struct census {
     enum census_kind kind;
     bool is_rehearsal; /* the seed is in one */
+    uint64_t identity; /* the cluster identity of the seed; 0: it has none */
     struct inventory inventory;
     struct census_node *nodes; /* in the order of the inventory's nodes */
     size_t count;

@@ -28,7 +28,7 @@ void check_silent_nodes(struct inspection *in)
     for (const struct inspected *n = in->nodes; n < in->end; n++) {
         if (n->seen->answered || (n->seen->row.is_standby && !refuses_user(n->seen)))
             continue;
-        if (n->seen->has_twins)
+        if (n->seen->is_in_other_cluster)
             inspection_report(in, n, foreign, "The node is out of reach: %s", n->seen->problem);
         else if (n->seen->row.is_failed)
             inspection_report(in, n, dead, "The node is down: %s", n->seen->problem);

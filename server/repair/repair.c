@@ -24,7 +24,8 @@ static void write_info(void *context, struct buf *out)
 
     if (node_cluster(r->seeds.node) != NULL)
         task_look(&r->seeds, &o);
-    buf_append_format(out, "cluster_joined:%d\r\ncluster_bus_port:%u\r\n", o.has_joined, o.bus_port);
+    buf_append_format(out, "cluster_joined:%d\r\ncluster_identity:%llu\r\ncluster_bus_port:%u\r\n", o.has_joined,
+                      (unsigned long long)o.identity, o.bus_port);
     task_print(&r->seeds, out);
     task_print(&r->controller, out);
     buf_append_format(out, "self_repair_in_charge:%s\r\nself_repair_paused:%d\r\nself_repair_steps:%llu\r\nself_repair_failures:%llu\r\n",
