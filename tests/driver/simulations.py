@@ -46,7 +46,7 @@ SICK_PLANTS = "no_proof no_hold_down no_fence needs_disk one_observer sick_drops
 SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
 GROUP_PLANTS = "majority_founds first_founds empty_members wiped_stays listed_only".split()
 REGION_PLANTS = "old_generation_counts standby_stands surplus_kept oldest_copy no_wait early_gain late_release no_refetch".split()
-CLONE_PLANTS = "rival_admitted watermark_ignored replica_ignored gap_ignored copy_unannounced old_link_kept".split()
+CLONE_PLANTS = "rival_admitted watermark_ignored replica_ignored gap_ignored copy_unannounced old_link_kept only_id_trusted".split()
 SWITCHOVER_PLANTS = "no_catch_up promise_forgotten".split()
 
 # The search for a planted bug stops at the first history that shows it. For these rare ones it starts at a seed that is known to do so.
@@ -81,6 +81,7 @@ MODES = [
     Mode("cloned and rolled-back machines cost a simulated replica group no write", "--group --clones", 12, 200),
     Mode("clones of all machines of a simulated cluster change nothing in it", "--staging", 12, 400),
     Mode("clones of all machines of a simulated replica group change nothing in it", "--staging --group", 8, 200),
+    Mode("mistaken MEETs and resets do not merge two simulated clusters", "--two-clusters", 30, 1000),
     Mode("the simulated cluster keeps its promises", "", 50, 300),
     Mode("a simulated new cluster agrees in time", "--creating", 50, 1000),
     Mode("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),
@@ -220,6 +221,8 @@ RUNS = [
     *_planted("--regions --group", 300, SWITCHOVER_PLANTS),
     *_planted("--regions", 300, ["removal_forgotten", "adoption_final"]),
     *_planted("--sync --clones", 2000, CLONE_PLANTS),
+    *_planted("--group --clones", 2000, ["answer_forgotten"]),
+    *_planted("--two-clusters", 100, [256]),
     *_planted("--regions --clones", 300, ["clones_promoted"]),
     *_planted("--staging", 1000, [16, 32, 64, 128]),
     *_planted("--staging --group", 1000, [32]),

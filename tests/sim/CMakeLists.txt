@@ -3,7 +3,7 @@ add_executable(sim main.c run.c creating.c operator.c failover.c fleet.c large.c
 target_sources(sim PRIVATE sync/admin.c sync/faults.c sync/history.c sync/journal.c sync/ledger.c sync/master.c sync/oracle.c sync/plants.c
                sync/replica.c sync/scene.c sync/server.c sync/wire.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_peers.c
                ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_backoff.c)
-target_sources(sim PRIVATE last_claim.c lost_election.c staging.c sync/cargo.c sync/mover.c)
+target_sources(sim PRIVATE last_claim.c lost_election.c staging.c two_clusters.c sync/cargo.c sync/mover.c)
 target_sources(sim PRIVATE last_copy.c ${CMAKE_SOURCE_DIR}/server/replication/state/copy_rules.c)
 target_sources(sim PRIVATE sync/clones.c sync/zones.c)
 target_sources(sim PRIVATE sync/outbreak.c sync/sickness.c)

@@ -29,7 +29,7 @@ void layout_conf(const struct layout *l, unsigned node, struct buf *out)
     for (unsigned i = 0; i < l->nodes; i++) {
         int master = layout_master(l, i);
 
-        world_address(i, ip, &port);
+        world_address(l->first_machine + i, ip, &port);
         buf_append_format(out, "%s %s:%u@%u,,shard-id=%s %s%s %s 0 0 %u connected", l->ids[i], ip, CLIENT, BUS,
                           l->ids[master < 0 ? i : (unsigned)master], i == node ? "myself," : "",
                           master < 0 ? "master" : "slave", master < 0 ? "-" : l->ids[master],

@@ -12,6 +12,7 @@
 struct layout {
     unsigned nodes, masters, owners; /* the first masters, of which the first own the slots */
     unsigned unassigned;             /* so many slots at the end have no owner, which makes a history much cheaper */
+    unsigned first_machine;          /* the world's index of node 0 */
     char ids[WORLD_NODES_MAX][CLUSTER_ID_SIZE + 1];
 };
 

@@ -25,6 +25,7 @@
  *     sim --last-claim --seeds 1..99  a master dies before its replica hears of its new epoch or slots
  *     sim --last-copy --seeds 1..99  nodes return empty and exchange their addresses; --plant takes the bits of last_copy.h
  *     sim --staging --seeds 1..99   clones of all machines reach their originals; also with --group. --plant takes IDENTITY_BUG_* bits
+ *     sim --two-clusters --seeds 1..99  mistakes connect two clusters; --plant takes IDENTITY_BUG_* bits
  *     sim --planner --seeds 1..99   the planner creates, reshapes and repairs clusters; --plant 1 lets it accept risks
  *     sim --large [--nodes N] [--timeout MS]  1000 nodes: creation, traffic at rest, the loss of 100 masters, a partition
  */
@@ -41,6 +42,7 @@
 #include "run.h"
 #include "staging.h"
 #include "sync/history.h"
+#include "two_clusters.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,7 +59,7 @@ struct arguments {
     bool sick;                 /* of --sync */
     bool keep_going;           /* after a violation */
     bool zones, clones;        /* of --sync */
-    bool regions, asynchronous, staging;
+    bool regions, asynchronous, staging, two_clusters;
     enum outage outage;
     int watch; /* a slot of --moving; -1: none */
     double limit; /* of measuring: 99 of 100 failovers take at most that many node timeouts; 0: none */
@@ -81,7 +83,8 @@ static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating |\n"
                     "            --measure | --group | --large | --last-claim | --last-copy | --lost-election | --zones | --clones |\n"
-                    "            --lose minority|machine|zone | --planner | --regions [--sync | --group] [--clones] | --staging [--group]]\n"
+                    "            --lose minority|machine|zone | --planner | --regions [--sync | --group] [--clones] | --staging [--group] |\n"
+                    "            --two-clusters]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -153,6 +156,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->failover = a->last_copy = true;
         else if (strcmp(argv[i], "--staging") == 0)
             a->failover = a->staging = true;
+        else if (strcmp(argv[i], "--two-clusters") == 0)
+            a->failover = a->two_clusters = true;
         else if (strcmp(argv[i], "--lost-election") == 0)
             a->failover = a->lost_election = true;
         else if (strcmp(argv[i], "--all-cells") == 0)
@@ -301,6 +306,7 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
             : a->last_copy             ? last_copy_history(&fo)
             : a->lost_election         ? lost_election_history(&fo)
             : a->staging               ? staging_history(&fo, a->group)
+            : a->two_clusters          ? two_clusters_history(&fo)
             : a->outage != OUTAGE_NONE ? outage_history(&fo, a->outage)
                                        : failover_history(&fo);
         t->votes += f.votes;

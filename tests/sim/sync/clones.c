@@ -247,12 +247,74 @@ static void play_move(struct scene *scene, unsigned node)
     world_restart(scene->world, node);
 }
 
+/* The machine gets its real disk back at the end, so that the history can settle. */
+static void play_only_id(struct scene *scene, unsigned node)
+{
+    struct server *s = &scene->servers[node];
+    const struct cluster *witness = server_core(&scene->servers[other_than(scene, node)]);
+    struct snapshot real, empty = {.server.copy_id = rng_next(world_rng(scene->world))};
+
+    if (s->p.master != NOBODY || s->p.view.record.member_count <= scene->min_copies || s->p.view.record.witness_count < 3)
+        return;
+    stop(scene, node);
+    take_snapshot(scene, node, &real);
+    buf_append_format(&empty.nodes_conf, "%s :0@0 myself,master - 0 0 0 connected\nvars currentEpoch 0 lastVoteEpoch 0\n", s->self.node);
+    install(scene, node, &empty);
+    run_up_to(scene, scene->node_timeout_ms);
+    world_restart(scene->world, node);
+    history_run_for(scene, VERDICT_MS + 4 * scene->node_timeout_ms);
+    if (node_is_voter(node_find(witness, s->self.node)))
+        checker_fail(&scene->checker, "node %u has nothing but its ID, and has not been replaced", node);
+    stop(scene, node);
+    install(scene, node, &real);
+    world_restart(scene->world, node);
+}
+
+/* Each remembers a life of the other that the present one has not had. The others stand still, so neither is confirmed before they meet. */
+static void play_mutual_doubt(struct scene *scene, unsigned node)
+{
+    const unsigned pair[] = {node, other_than(scene, node)};
+
+    if (scene->layout.nodes < 5)
+        return;
+    for (unsigned i = 0; i < 2; i++) {
+        const struct server *other = &scene->servers[pair[1 - i]];
+
+        node_find(server_core(&scene->servers[pair[i]]), other->self.node)->identity.highest.version += VERDICT_MS;
+        (void)world_command(scene->world, pair[i], CLUSTER_CMD_SAVECONFIG, "");
+        scene->servers[pair[i]].has_snapshot = true;
+    }
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (i == pair[0] || i == pair[1])
+            stop(scene, i);
+        else
+            world_freeze(scene->world, i, 5 * CLUSTER_TICK_MS);
+    start_all(scene, CLUSTER_TICK_MS);
+}
+
+struct episode {
+    const char *name;
+    void (*play)(struct scene *scene, unsigned node);
+};
+
+static void play_episode(struct scene *scene, const struct episode *episode)
+{
+    const unsigned node = (unsigned)scene_below(scene, scene->layout.nodes);
+
+    if (scene->checker.failed)
+        return;
+    scene_log(scene, node, "the next episode is %s", episode->name);
+    scene->counts.faults++;
+    episode->play(scene, node);
+    history_settle(scene, episode->name);
+    history_run_for(scene, VERDICT_MS);
+    scene->servers[node].has_snapshot = false;
+}
+
 void clones_play(struct scene *scene)
 {
-    static const struct episode {
-        const char *name;
-        void (*play)(struct scene *scene, unsigned node);
-    } episodes[] = {
+    static const struct episode only_id = {"a start with only the ID", play_only_id}, mutual_doubt = {"mutual doubt", play_mutual_doubt};
+    static const struct episode episodes[] = {
         {"a clone", play_clone},
         {"a clone", play_clone},
         {"a rollback", play_rollback},
@@ -266,15 +328,7 @@ void clones_play(struct scene *scene)
     stop(scene, scene->layout.nodes);
     history_settle(scene, "the start");
     history_run_for(scene, VERDICT_MS);
-    for (unsigned i = 0; i < EPISODES && !scene->checker.failed; i++) {
-        const struct episode *episode = &episodes[scene_below(scene, sizeof episodes / sizeof *episodes)];
-        const unsigned node = (unsigned)scene_below(scene, scene->layout.nodes);
-
-        scene_log(scene, node, "the next episode is %s", episode->name);
-        scene->counts.faults++;
-        episode->play(scene, node);
-        history_settle(scene, episode->name);
-        history_run_for(scene, VERDICT_MS);
-        scene->servers[node].has_snapshot = false;
-    }
+    for (unsigned i = 0; i < EPISODES; i++)
+        play_episode(scene, &episodes[scene_below(scene, sizeof episodes / sizeof *episodes)]);
+    play_episode(scene, scene->grouping.on ? &mutual_doubt : &only_id);
 }

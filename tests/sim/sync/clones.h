@@ -6,6 +6,8 @@
  * (1) A clone gives up its node ID, and its original neither does so nor loses its role.
  * (2) A node that is rolled back or moved keeps its ID, and becomes a full member again without an operator.
  * (3) So does a replica whose clone has run while it was paused.
+ * (4) A master that starts with nothing but its ID is replaced by a replica.
+ * (5) Two nodes of a group that doubt each other's past both become members again.
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_CLONES_H
 #define CAIRN_TESTS_SIM_SYNC_CLONES_H
