@@ -498,7 +498,7 @@ static bool is_unproven(struct cluster *c, const struct link *l, const struct in
     struct node *met = !link_is_inbound(l) && node_is(l->node, NODE_HANDSHAKE) ? l->node : NULL;
     struct node *n = in->sender != NULL ? in->sender : met;
 
-    return n != NULL && !cluster_identity_vouches(c, l, n, &in->identity);
+    return n != NULL && !cluster_identity_vouches(c, l, n, &in->h, &in->identity);
 }
 
 void receive(struct cluster *c, link_t link, struct slice bytes)

@@ -124,8 +124,8 @@ static bool is_outdated(const struct cluster *c, const struct node *n, const str
 static bool may_be_of_cloned_group(const struct cluster *c, const struct node *n, const struct link *l, const struct codec_header *h,
                                    const struct identity_note *note)
 {
-    const bool has_answered = note->run != 0 && note->run == n->identity.dialled &&
-                              (n->out != NULL || !identity_has_bug(c, IDENTITY_BUG_ANSWER_FORGOTTEN));
+    const bool has_answered =
+        note->run != 0 && note->run == n->identity.dialled && (n->out != NULL || !identity_has_bug(c, IDENTITY_BUG_ANSWER_FORGOTTEN));
 
     if (!cluster_is_group(c) || !link_is_inbound(l) || has_answered)
         return false;

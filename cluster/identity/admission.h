@@ -19,7 +19,7 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
 /* Whether the note's remembered watermark is this process's. A sender that admits another process for this node remembers that one's. */
 bool admission_is_about_me(const struct cluster *c, const struct identity_note *note);
 
-/* Appends this node's note, cluster identity and leaps to a PING, PONG or MEET if the peer reads it. Returns the number of extensions written. */
+/* Appends this node's note, cluster identity and leaps to a PING, PONG or MEET if the peer reads them. Returns how many extensions. */
 unsigned admission_write(const struct cluster *c, const struct link *l, struct buf *message);
 
 /*

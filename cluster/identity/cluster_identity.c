@@ -71,7 +71,14 @@ static bool prevails(const struct cluster *c, const struct node *sender, const s
     return node_is_voter(sender) && shares_slots(c, sender, note) && (!node_is_voter(c->myself) || note->cluster < c->identity->cluster);
 }
 
-bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct identity_note *note)
+/* Claims are repeated, so they can wait for a note. Other messages may come only once, such as the records before a PONG (rule 9). */
+static bool has_claims(const struct codec_header *h)
+{
+    return h->type == CODEC_PING || h->type == CODEC_PONG || h->type == CODEC_MEET || h->type == CODEC_UPDATE;
+}
+
+bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct codec_header *h,
+                              const struct identity_note *note)
 {
     if (cluster_is_group(c) || cluster_features(c) == 0)
         return true;
@@ -79,7 +86,7 @@ bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct no
         sender->identity.cluster = PEER_CLUSTER_SAME;
     if (note->cluster != 0 && prevails(c, sender, note))
         set_identity(c, note->cluster);
-    return sender->identity.cluster == PEER_CLUSTER_SAME;
+    return sender->identity.cluster == PEER_CLUSTER_SAME || (sender->identity.cluster == PEER_CLUSTER_UNKNOWN && !has_claims(h));
 }
 
 static bool has_peer(const struct cluster *c)

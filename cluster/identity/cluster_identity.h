@@ -23,7 +23,8 @@ bool cluster_identity_takes_message(struct cluster *c, struct link *l, struct no
  * Learns from a message of an admitted process, or from one that completes a handshake with `sender`. Returns false if the sender has yet
  * to show that it belongs to this cluster. It is then answered, but what it says must change nothing.
  */
-bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct identity_note *note);
+bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct codec_header *h,
+                              const struct identity_note *note);
 
 /* Draws the identity of a new cluster, and gives it up when the last peer has been forgotten. */
 void cluster_identity_tick(struct cluster *c);

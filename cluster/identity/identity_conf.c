@@ -2,7 +2,8 @@
  * identity_conf.c - all values are numbers, so Redis and older versions skip them.
  *
  *     confVersion N [isCopy 1] [rolledBack 1 [mayHaveRival 1]] [recovering 1] [unseenAddress 1] [gapHistory N gapStart N] [foundEnd N]
- *     [clusterIdentity N] [leap-VERSION-GENERATION-POSITION TO]... [ranUntil MS] [introduced-ID 1]... [seen-ID-GENERATION-POSITION VERSION]...
+ *     [clusterIdentity N] [leap-VERSION-GENERATION-POSITION TO]... [ranUntil MS] [introduced-ID 1]...
+ *     [seen-ID-GENERATION-POSITION VERSION]...
  */
 #include "cluster/identity/identity_conf.h"
 

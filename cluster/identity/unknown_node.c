@@ -76,8 +76,7 @@ static bool looks_foreign(const struct cluster *c, const struct codec_header *h,
         return false;
     if (removal_has(c, h->sender) || (h->master[0] != '\0' && node_find(c, h->master) != NULL)) /* a former member */
         return false;
-    return cluster_identity_get(c) != 0 && c->assigned_count == SLOTS && h->state == 0 &&
-           gossip_names_only_strangers(c, h, message);
+    return cluster_identity_get(c) != 0 && c->assigned_count == SLOTS && h->state == 0 && gossip_names_only_strangers(c, h, message);
 }
 
 /* Rule 15. Gossip would introduce the other masters, whose epochs may be greater than the sender's. */

@@ -83,8 +83,8 @@ static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] [--sick] | --creating |\n"
                     "            --measure | --group | --large | --last-claim | --last-copy | --lost-election | --zones | --clones |\n"
-                    "            --lose minority|machine|zone | --planner | --regions [--sync | --group] [--clones] | --staging [--group] |\n"
-                    "            --two-clusters]\n"
+                    "            --lose minority|machine|zone | --planner | --regions [--sync | --group] [--clones] |\n"
+                    "            --staging [--group] | --two-clusters]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
