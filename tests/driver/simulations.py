@@ -81,7 +81,7 @@ MODES = [
     Mode("cloned and rolled-back machines cost a simulated replica group no write", "--group --clones", 12, 200),
     Mode("clones of all machines of a simulated cluster change nothing in it", "--staging", 12, 400),
     Mode("clones of all machines of a simulated replica group change nothing in it", "--staging --group", 8, 200),
-    Mode("mistaken MEETs and resets do not merge two simulated clusters", "--two-clusters", 30, 1000),
+    Mode("mistaken MEETs and resets do not merge two simulated clusters", "--two-clusters", 30, 300),
     Mode("the simulated cluster keeps its promises", "", 50, 300),
     Mode("a simulated new cluster agrees in time", "--creating", 50, 1000),
     Mode("simulated synchronous shards recover from the loss of new masters", "--sync --new-masters", 50, 500),
