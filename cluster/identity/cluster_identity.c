@@ -19,9 +19,18 @@ static void set_identity(struct cluster *c, uint64_t identity)
     c->identity->cluster = identity;
 }
 
+static bool has_peer(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (!node_is(c->nodes[i], NODE_HANDSHAKE))
+            return true;
+    return false;
+}
+
+/* A master that is a whole cluster by itself may join another one. Otherwise it keeps its identity for the nodes that it has forgotten. */
 uint64_t cluster_identity_get(const struct cluster *c)
 {
-    return c->identity->has_freed_slots && c->assigned_count < SLOTS ? 0 : c->identity->cluster;
+    return !has_peer(c) || (c->identity->has_freed_slots && c->assigned_count < SLOTS) ? 0 : c->identity->cluster;
 }
 
 bool cluster_identity_conflicts(const struct cluster *c, const struct identity_note *note)
@@ -66,7 +75,7 @@ bool cluster_identity_takes_message(struct cluster *c, struct link *l, struct no
 
 static bool prevails(const struct cluster *c, const struct node *sender, const struct identity_note *note)
 {
-    if (c->identity->cluster == 0)
+    if (c->identity->cluster == 0 || !has_peer(c))
         return true;
     return node_is_voter(sender) && shares_slots(c, sender, note) && (!node_is_voter(c->myself) || note->cluster < c->identity->cluster);
 }
@@ -89,14 +98,6 @@ bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct no
     return sender->identity.cluster == PEER_CLUSTER_SAME || (sender->identity.cluster == PEER_CLUSTER_UNKNOWN && !has_claims(h));
 }
 
-static bool has_peer(const struct cluster *c)
-{
-    for (size_t i = 1; i < c->node_count; i++)
-        if (!node_is(c->nodes[i], NODE_HANDSHAKE))
-            return true;
-    return false;
-}
-
 /* Any of them could have told this node of an identity. */
 static bool has_heard_working_peers(const struct cluster *c)
 {
@@ -108,7 +109,7 @@ static bool has_heard_working_peers(const struct cluster *c)
 
 static bool may_draw_identity(const struct cluster *c)
 {
-    if (cluster_is_group(c) || cluster_features(c) == 0 || !c->is_confirmed)
+    if (cluster_is_group(c) || cluster_features(c) == 0 || !c->is_confirmed || !has_peer(c))
         return false;
     return c->owner[0] == c->myself && c->assigned_count == SLOTS && has_heard_working_peers(c);
 }
@@ -116,7 +117,7 @@ static bool may_draw_identity(const struct cluster *c)
 void cluster_identity_tick(struct cluster *c)
 {
     c->identity->has_freed_slots &= c->assigned_count < SLOTS;
-    if (!has_peer(c)) {
+    if (!has_peer(c) && c->assigned_count < SLOTS) {
         cluster_identity_forget(c);
     } else if (c->identity->cluster == 0 && may_draw_identity(c)) {
         set_identity(c, 1 + rng_below(&c->identity->rng, CLUSTER_IDENTITY_MAX));

@@ -26,7 +26,7 @@ bool cluster_identity_takes_message(struct cluster *c, struct link *l, struct no
 bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct codec_header *h,
                               const struct identity_note *note);
 
-/* Draws the identity of a new cluster, and gives it up when the last peer has been forgotten. */
+/* Draws the identity of a new cluster, and gives it up when only this node is left and lacks slots. */
 void cluster_identity_tick(struct cluster *c);
 
 /* For CLUSTER RESET. */

@@ -3,7 +3,7 @@ import time
 
 from harness.cluster import Cluster
 from harness.cluster_tool import tool
-from harness.moving_replicas import add_replica
+from harness.moving_replicas import add_replica, forget_stopped
 from harness.peers import program
 from harness.runner import equal, skip, test, true
 from harness.server import Server, free_port, must, subject_is_redis, wait_until
@@ -150,6 +150,22 @@ def _() -> None:
         true("has joined another cluster" in (text := tool("check", members[0].address, status=1)), text)
         tool("remove", members[0].address, former.id_of(node))
         equal([lists_any(former, members, [node]), len(former.table(node))], [False, 4])
+
+
+@test("a master that has forgotten its only peer has the same cluster identity when another one joins")
+def _() -> None:
+    with Cluster(1, create=False) as cluster:
+        master = cluster.nodes[0]
+        must(master, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        forgotten = add_replica(cluster, master)
+        wait_identity(cluster)
+        identity = master.info("repair")["cluster_identity"]
+        forget_stopped(cluster, forgotten)
+        cluster.nodes.remove(forgotten)
+        time.sleep(0.3)     # a few ticks without a peer
+        add_replica(cluster, master)
+        wait_identity(cluster)
+        equal({node.info("repair")["cluster_identity"] for node in cluster.nodes}, {identity})
 
 
 @test("a cluster refuses the MEET of a Redis cluster")
