@@ -440,7 +440,11 @@ def _() -> None:
         c.must("DEBUG", "DRAIN")
 
         def stored() -> int:
-            return sum(path.stat().st_size for path in pathlib.Path(server.folder, "store").glob("*.sst"))
+            size = 0
+            for path in pathlib.Path(server.folder, "store").glob("*.sst"):
+                with contextlib.suppress(FileNotFoundError):    # the store deletes files meanwhile
+                    size += path.stat().st_size
+            return size
         true(stored() > 10 << 20, "the values are in the store")
         equal(transaction(c, ["FLUSHDB"], ["SET", "new", 1], ["DBSIZE"]), [b"OK", b"OK", 1])
         wait_until(lambda: stored() < 1 << 20, 60, "the files of the flushed database are gone")
