@@ -332,6 +332,8 @@ enum err node_prepare(const struct options *o, struct node **out)
     scripts_report(n);
     if ((e = acl_open(n, &n->acl)) != OK)
         goto fail;
+    if (origin_is_restored(n))
+        acl_group_note_restore(n->acl);
     n->replay_mark = acl_group_replay;
     n->pubsub = pubsub_new(n);
     watch_gauge_add(n->watch, "migrate_cached_sockets", remotes_gauge, n->remotes);

@@ -33,6 +33,7 @@ struct acl_group {
     struct buf saved; /* the table in the row; empty if there is none */
     lsn_t saved_position;
     bool save_failed; /* the row may have another table than `saved` */
+    bool is_restored; /* the log continues a backup, which may be older than the first table */
 };
 
 bool acl_is_shared(const struct acl *a)
@@ -363,6 +364,12 @@ enum err acl_group_follow(struct acl *a, struct slice message)
     return e;
 }
 
+void acl_group_note_restore(struct acl *a)
+{
+    if (a->group != NULL)
+        a->group->is_restored = true;
+}
+
 enum err acl_group_replay(struct node *n, lsn_t position, struct slice mark)
 {
     struct acl *a = node_acl(n);
@@ -374,7 +381,7 @@ enum err acl_group_replay(struct node *n, lsn_t position, struct slice mark)
         !slice_skip(&message, MARK_PREFIX))
         return OK;
     pthread_mutex_lock(&a->group->changing);
-    if (a->group->saved.size > 0 && position >= a->group->saved_position)
+    if (a->group->saved.size > 0 ? position >= a->group->saved_position : a->group->is_restored)
         e = adopt(a, message, position, &differs);
     pthread_mutex_unlock(&a->group->changing);
     return e == ERR_INVALID ? OK : e; /* the replica has reported a malformed change when it logged the mark */

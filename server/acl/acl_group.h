@@ -49,6 +49,9 @@ void acl_group_print(struct acl *a, struct buf *out);
 /* On a replica, takes the message of a PING in the stream, before that is logged. ERR_INVALID: a malformed change. Errors of the disk. */
 enum err acl_group_follow(struct acl *a, struct slice message) WARN_UNUSED;
 
+/* Before the recovery of a restored folder. Other folders without a table have their marks from a group that they have left. */
+void acl_group_note_restore(struct acl *a);
+
 /* Takes any mark of the log during recovery. Only a restored backup has marks that are newer than its table. */
 enum err acl_group_replay(struct node *n, lsn_t position, struct slice mark) WARN_UNUSED;
 

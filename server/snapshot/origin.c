@@ -147,6 +147,16 @@ enum err origin_branch_at(struct node *n, lsn_t common)
     return ancestors_end_at(n, common);
 }
 
+/* If the folder cannot be read, origin_check fails. */
+bool origin_is_restored(struct node *n)
+{
+    struct history h;
+    bool has_file;
+
+    wal_history(node_wal(n), &h);
+    return restored_is_marked(h.replid) || (folder_has(node_log_dir(n), RESTORED_FILE, &has_file) == OK && has_file);
+}
+
 enum err origin_check(struct node *n)
 {
     struct vfs *vfs = vfs_posix();

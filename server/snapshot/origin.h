@@ -12,6 +12,9 @@ struct node;
 /* At the start, when the node's role is known and before anything is appended to the log. It also records where the log folder is. */
 enum err origin_check(struct node *n) WARN_UNUSED;
 
+/* Whether the present history of the log has begun with a restore, or is about to. */
+bool origin_is_restored(struct node *n);
+
 /* After CLUSTER RESET: what the node writes from now on no longer belongs to the cluster that it has left. */
 enum err origin_reset(struct node *n) WARN_UNUSED;
 

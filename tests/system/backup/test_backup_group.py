@@ -171,6 +171,26 @@ def _() -> None:
         equal(restored_steps(repository, f"--owner={group_id(restored)}"), ["backed up", "new group"])
 
 
+@test("a restored group has its users although the backup is from before it had any")
+def users_after_backup() -> None:
+    need_tool()
+    repository = Repository()
+    options: dict[str, Any] = archiving(repository)
+    with Group(start=False, **options) as group:
+        first = group.nodes[0]
+        single = Server(folder=first.folder, port=first.port, **options).start()
+        write(single, "single")
+        repository.backup(single)
+        equal(single.stop(), 0)
+        must(master := group.start(), "ACL", "SETUSER", "added")
+        archived(master)
+        for node in reversed(group.nodes):
+            node.wipe()
+        os.unlink(first.log_path)
+        repository.run("restore", "--until=latest", "latest", first.folder)
+        equal(sorted(must(group.start(), "ACL", "USERS")), [b"added", b"default"])
+
+
 @test("a master that stops after its term has ended archives what it had committed, even if that is its first round")
 def first_round_at_stop() -> None:
     repository = Repository()
