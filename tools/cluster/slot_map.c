@@ -4,6 +4,7 @@
 #include "tools/cluster/slot_map.h"
 
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "cluster/admin/census.h"
 #include "tools/cluster/commands.h"
 #include "tools/cluster/regions.h"
@@ -12,7 +13,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { RANGES_SHOWN_MAX = 6, MIGRATIONS_SHOWN_MAX = 10 };
+enum { RANGES_SHOWN_MAX = 6, MIGRATIONS_SHOWN_MAX = 10, HANDSHAKE_MS = 2000, POLL_MS = 50 };
 
 /* ---- Sets of slots ---- */
 
@@ -59,20 +60,35 @@ const char *slot_set_print(const struct slot_set *set, char out[SLOT_SET_TEXT_SI
 
 /* ---- The map ---- */
 
+/* A node that the operator has just met is in the list only when its handshake has ended. One that does not answer is left out. */
+static enum err read_table(struct slot_map *m)
+{
+    for (const msec_t until_ms = clock_steady_ms() + HANDSHAKE_MS;;) {
+        struct answer nodes;
+        enum err e;
+
+        TRY(ADMIN_ASK(m->admin, &m->session->first, &nodes, "CLUSTER", "NODES"));
+        e = node_table_read_nodes(&m->table, buf_slice(&nodes.text));
+        answer_free(&nodes);
+        if (e != OK)
+            return err_context(e, "%s", NET_ENDPOINT_TEXT(&m->session->first));
+        if (m->table.handshakes == 0 || clock_steady_ms() >= until_ms)
+            return OK;
+        node_table_fini(&m->table);
+        TRY(m->admin->wait(m->admin->context, POLL_MS));
+    }
+}
+
 enum err slot_map_run(struct session *s, const struct arguments *a, enum err (*run)(const struct slot_map *m, const struct arguments *a))
 {
     struct slot_map m = {.session = s, .admin = &s->admin};
-    struct node_row *myself;
-    struct answer nodes;
-    enum err e;
+    enum err e = read_table(&m);
+    struct node_row *myself = node_table_myself(&m.table);
 
-    TRY(ADMIN_ASK(m.admin, &s->first, &nodes, "CLUSTER", "NODES"));
-    e = node_table_read_nodes(&m.table, buf_slice(&nodes.text));
-    answer_free(&nodes);
-    myself = node_table_myself(&m.table);
     if (myself != NULL && !slot_map_has_address(myself))
         myself->endpoint = s->first;
-    e = e == OK ? run(&m, a) : err_context(e, "%s", NET_ENDPOINT_TEXT(&s->first));
+    if (e == OK)
+        e = run(&m, a);
     node_table_fini(&m.table);
     return e;
 }

@@ -66,6 +66,15 @@ def removed_group_node() -> None:
         changes_nothing(removed, [node for node in group.nodes if node is not removed])
 
 
+@test("rebalance includes a master that has just been met")
+def just_met() -> None:
+    with Cluster(3) as cluster:
+        first, joining = cluster.nodes[0], cluster.add_server()
+        must(first, "CLUSTER", "MEET", "127.0.0.1", joining.port)
+        tool("rebalance", first.address)
+        equal(cluster.info(first)["cluster_size"], "4")
+
+
 @test("rebalance is refused through a node that does not know all masters yet", seconds=120)
 def joining_node() -> None:
     with Cluster(3, cluster_node_timeout=60000) as cluster:
