@@ -171,6 +171,20 @@ static void ranges_format(const bool slots[SLOTS], bool wanted, const char *firs
     }
 }
 
+/* Whether the nodes know each other and have all slots. Any other node is meant to join a cluster, and to take its identity. */
+static bool is_whole_cluster(const struct layout *l)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        bool has_owner = false;
+
+        for (size_t i = 0; i < l->masters->count && !has_owner; i++)
+            has_owner = l->masters->all[i].slots[slot];
+        if (!has_owner)
+            return false;
+    }
+    return l->nodes[0].ip[0] != '\0';
+}
+
 void layout_nodes_conf(const struct layout *l, size_t node, struct buf *out)
 {
     size_t masters = l->masters->count;
@@ -189,6 +203,8 @@ void layout_nodes_conf(const struct layout *l, size_t node, struct buf *out)
         buf_append_str(out, "\n");
     }
     buf_append_format(out, "vars currentEpoch %zu lastVoteEpoch 0", masters);
+    if (is_whole_cluster(l)) /* so it cannot merge with its original, even before all its nodes have started */
+        buf_append_format(out, " clusterIdentity %llu", (unsigned long long)(hash_sum(slice_str(l->nodes[0].id)) >> 1 | 1));
     if (node < masters) /* it may hold keys of slots that were moving, and drops them at its start */
         ranges_format(l->masters->all[node].slots, false, " droppingSlots ", ",", out);
     buf_append_str(out, "\n");
