@@ -307,6 +307,8 @@ START_TEST(target__takes_no_epoch_in_a_minority_and_claims_when_it_is_heard_agai
     commit(&t.l);
     ck_assert(!owns(&t.l, THEIRS));
     for (struct peer *p = t.l.peers; p < t.l.peers + 4; p++) {
+        if (lab_node(&t.l, p)->out == NULL) /* the last tick has closed a silent link, and the next one dials again */
+            lab_ticks(&t.l, CLUSTER_TICK_MS);
         p->out = lab_node(&t.l, p)->out->id;
         lab_step(&t.l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = p->out});
     }

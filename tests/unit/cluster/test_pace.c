@@ -25,7 +25,7 @@ static void describe(struct crowd *c, unsigned i, struct buf *conf)
     p->port = (uint16_t)(7001 + i);
     p->master = i < MASTERS ? NULL : &c->peers[0];
     p->config_epoch = i < MASTERS ? i + 1 : 0;
-    p->features = i == 1 ? 0 : CODEC_FEATURES; /* one Redis */
+    p->features = i == 1 ? 0 : CODEC_FEATURES & ~CODEC_FEATURE_IDENTITY; /* one Redis, and no peer sends identity notes */
     buf_append_format(conf, "%s 10.0.0.1:%u@%u %s%s %s 0 0 %u connected", p->id, p->port, p->port + 10000, p == c->me ? "myself," : "",
                       i < MASTERS ? "master" : "slave", i < MASTERS ? "-" : c->peers[0].id, (unsigned)p->config_epoch);
     buf_append_format(conf, first < end ? " %u-%u\n" : "\n", first, end - 1);
