@@ -57,7 +57,7 @@ struct incoming {
     struct codec_extensions ext; /* of a PING, PONG or MEET; borrows */
     struct identity_note identity;
     struct open_claim open;      /* of a master's; borrows */
-    bool is_unproven;            /* the sender has yet to show that it belongs to this cluster */
+    enum trust trust;
 };
 
 /* ---- Any type ---- */
@@ -250,7 +250,7 @@ static void apply_in_group(struct cluster *c, struct incoming *in)
     if (!node_is_voter(in->sender))
         apply_role(c, in);
     diagnosis_on_note(c, in->sender, &in->ext.health);
-    gossip_read(c, in->sender, &in->h, in->bytes, in->identity.run != 0);
+    gossip_read(c, in->sender, &in->h, in->bytes, in->trust == TRUST_ALL);
     if (in->h.extensions > 0)
         announce_set(c, in->sender, &in->ext.announce);
 }
@@ -282,7 +282,7 @@ static void receive_ping(struct cluster *c, struct incoming *in)
     }
     diagnosis_on_note(c, in->sender, &in->ext.health);
     epoch_resolve_collision(c, in->sender);
-    gossip_read(c, in->sender, &in->h, in->bytes, in->identity.run != 0);
+    gossip_read(c, in->sender, &in->h, in->bytes, in->trust == TRUST_ALL);
     standby_learn_name(c, in->ext.standby_region);
     /* After a restart Cairn sends no extensions until it has heard this node. Its name must outlive that: it may be needed to find it. */
     if (in->h.extensions > 0 || in->h.features == 0) {
@@ -493,12 +493,12 @@ static bool is_refused(struct cluster *c, struct link *l, const struct incoming 
            admission_takes_message(c, l, in->sender, &in->h, &in->identity);
 }
 
-static bool is_unproven(struct cluster *c, const struct link *l, const struct incoming *in)
+static enum trust trust_in(struct cluster *c, const struct link *l, const struct incoming *in)
 {
     struct node *met = !link_is_inbound(l) && node_is(l->node, NODE_HANDSHAKE) ? l->node : NULL;
     struct node *n = in->sender != NULL ? in->sender : met;
 
-    return n != NULL && !cluster_identity_vouches(c, l, n, &in->h, &in->identity);
+    return n != NULL ? cluster_identity_trust(c, l, n, &in->h, &in->identity) : TRUST_NOTHING;
 }
 
 void receive(struct cluster *c, link_t link, struct slice bytes)
@@ -534,7 +534,11 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     note_capabilities(l, &in);
     if (is_refused(c, l, &in))
         return;
-    in.is_unproven = is_unproven(c, l, &in);
+    in.trust = trust_in(c, l, &in);
+    if (in.trust == TRUST_NOTHING && in.h.type == CODEC_PONG && in.sender != NULL && l == in.sender->out) {
+        link_close(c, l); /* so the next tick asks again */
+        return;
+    }
     if (!region_accepts(c, &in.h)) {
         receive_other_generation(c, l, &in);
         offer_activation(c, &in);
@@ -552,7 +556,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
             handshake_on_ping(c, l, &in.h, known);
             if (!known && in.h.type == CODEC_PING && !handshake_forgotten(c, in.h.sender))
                 c->bus->strangers = STRANGER_TICKS; /* it has joined, and others know it */
-            if (in.sender != NULL && !in.is_unproven)
+            if (in.sender != NULL && in.trust != TRUST_NOTHING)
                 apply_header(c, &in); /* the PONG tells what this message taught us */
             else if (!known && adoption_welcomes(c, &in.h, &in.ext))
                 handshake_with_sender(c, l, &in.h);
@@ -566,7 +570,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
             return;
         in.sender = known_sender(c, in.h.sender);
     }
-    if (in.sender != NULL && !in.is_unproven) {
+    if (in.sender != NULL && in.trust != TRUST_NOTHING) {
         apply_header(c, &in);
         dispatch(c, &in);
     }

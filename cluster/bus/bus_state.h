@@ -34,6 +34,7 @@ struct link {
     bool extensions, takes_ipv4;   /* as in struct node */
     bool seeks_witnesses;          /* inbound: its last PING had CODEC_MFLAG_WITNESS, so the PONG has it too */
     bool from_cairn;               /* its last PING or MEET has shown features; the sender may be unknown */
+    bool precedes_meet;            /* outbound: its PING only finds out whether the peer belongs to another cluster */
     msec_t created, data_received; /* on this link */
     uint64_t messages;             /* inbound: how many have come */
     uint64_t pings, pongs;         /* outbound: PINGs and MEETs sent, PONGs that came */

@@ -11,7 +11,6 @@
  * (5) The standby may have missed a CLUSTER FORGET. It introduces no node to the active region that is down or has been reset.
  * (6) A new active node hears of the standby nodes even if they are down. They may still take themselves for the active region, and it may
  *     one day be the only node that can tell them otherwise.
- * (7) The first message to a new peer has no identity note, and so does not show the sender's cluster identity. It introduces no node.
  */
 #include "cluster/bus/gossip.h"
 
@@ -225,10 +224,8 @@ bool gossip_names_twin(const struct cluster *c, const struct codec_header *h, st
     return false;
 }
 
-void gossip_read(struct cluster *c, struct node *sender, const struct codec_header *h, struct slice message, bool has_note)
+void gossip_read(struct cluster *c, struct node *sender, const struct codec_header *h, struct slice message, bool may_introduce)
 {
-    const bool may_introduce = has_note || !node_share(c, sender, CODEC_FEATURE_IDENTITY); /* rule 7 */
-
     for (unsigned i = 0; i < h->count; i++) {
         struct codec_gossip g;
         struct node *n;

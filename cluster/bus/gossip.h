@@ -9,8 +9,8 @@
 /* Appends entries; returns their number. At least 3 and a tenth of the nodes, and every node held as PFAIL. */
 unsigned gossip_write(struct cluster *c, struct buf *b);
 
-/* Applies the gossip section of a PING, PONG or MEET of a known sender. has_note: the message has an identity note. */
-void gossip_read(struct cluster *c, struct node *sender, const struct codec_header *h, struct slice message, bool has_note);
+/* Applies the gossip section of a PING, PONG or MEET of a known sender. It adds nodes only if may_introduce is true. */
+void gossip_read(struct cluster *c, struct node *sender, const struct codec_header *h, struct slice message, bool may_introduce);
 
 /* Whether the sender of this message is in touch with other nodes, and names none that is known here. */
 bool gossip_names_only_strangers(const struct cluster *c, const struct codec_header *h, struct slice message);

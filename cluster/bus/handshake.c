@@ -22,6 +22,7 @@
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
 #include "cluster/failover/port_check.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/inherit.h"
@@ -46,6 +47,11 @@ bool handshake_start(struct cluster *c, const char *ip, uint16_t base, uint16_t 
     n = node_add(c, NULL, NODE_HANDSHAKE | (meet ? NODE_MEET : 0));
     node_set_address(c, n, ip, base, second, bus);
     return true;
+}
+
+bool handshake_asks_first(const struct cluster *c, const struct node *n)
+{
+    return node_is(n, NODE_MEET) && !n->was_asked && cluster_identity_get(c) != 0;
 }
 
 static const char *sender_ip(const struct link *l, const struct codec_header *h)
@@ -91,6 +97,12 @@ bool handshake_on_reply(struct cluster *c, struct link *l, const struct codec_he
     if (known == n) {
         dial_on_answer(c, l);
         return true;
+    }
+    if (node_is(n, NODE_HANDSHAKE) && l->precedes_meet) {
+        n->was_asked = true;
+        node_set_flags(c, n, NODE_MEET, 0);
+        link_close(c, l);
+        return false;
     }
     if (node_is(n, NODE_HANDSHAKE)) {
         if (known != NULL) {

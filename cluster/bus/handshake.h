@@ -9,6 +9,12 @@
 /* Begins a handshake with an address; true if one is under way (new or old). meet: the first message is a MEET. */
 bool handshake_start(struct cluster *c, const char *ip, uint16_t base, uint16_t second, uint16_t bus, bool meet);
 
+/*
+ * Whether a PING must precede the MEET, on a link of its own. Redis accepts every MEET, so it would join this cluster although this node
+ * refuses its answer.
+ */
+bool handshake_asks_first(const struct cluster *c, const struct node *n);
+
 /* Begins one with the unknown sender of a message on an inbound link. */
 void handshake_with_sender(struct cluster *c, const struct link *l, const struct codec_header *h);
 

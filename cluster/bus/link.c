@@ -10,6 +10,7 @@
 #include "cluster/bus/link.h"
 
 #include "base/alloc.h"
+#include "cluster/bus/handshake.h"
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
@@ -111,7 +112,8 @@ void link_on_up(struct cluster *c, link_t id)
     l->connected = true;
     n = l->node;
     message_send_published(c, l); /* their headers are older than the PING's */
-    message_send_ping(c, l, node_is(n, NODE_MEET) ? CODEC_MEET : CODEC_PING);
+    l->precedes_meet = handshake_asks_first(c, n);
+    message_send_ping(c, l, node_is(n, NODE_MEET) && !l->precedes_meet ? CODEC_MEET : CODEC_PING);
     if (node_is(n, NODE_MEET))
         n->meet_sent = c->now;
     n->flags &= (uint16_t)~NODE_MEET;

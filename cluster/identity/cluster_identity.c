@@ -5,11 +5,13 @@
  *     clusters belongs to one of them, and never tells one of the other's nodes.
  * (2) Nodes that share slots never split. If they have drawn two identities, as both sides of a partition can, the lower one prevails.
  * (3) Only a PING, PONG or MEET has a note, and the first one to a new peer has none. So the last note of a node decides for these too.
+ * (4) A node that has been reset may be founding another cluster, which has no identity yet. Its slots and its gossip do not count here.
  */
 #include "cluster/identity/cluster_identity.h"
 
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
+#include "cluster/model/slots.h"
 #include "cluster/region/region.h"
 
 static void set_identity(struct cluster *c, uint64_t identity)
@@ -40,10 +42,15 @@ bool cluster_identity_conflicts(const struct cluster *c, const struct identity_n
     return own != 0 && note->cluster != 0 && own != note->cluster && !identity_has_bug(c, IDENTITY_BUG_CLUSTERS_MERGE);
 }
 
-/* Invariant 2. A node that has been reset may still have slots in this node's map, but it has a new shard ID and has forgotten its peers. */
+static bool knows_me(const struct cluster *c, const struct identity_note *note)
+{
+    return note->addressee == identity_note_addressee(c->myself->id);
+}
+
+/* Invariant 2. A node that has been reset may still have slots in this node's map, but it has a new shard ID and knows no former peer. */
 static bool shares_slots(const struct cluster *c, const struct node *n, const struct identity_note *note)
 {
-    if (note->addressee != identity_note_addressee(c->myself->id) || note->shard_id == NULL)
+    if (!knows_me(c, note) || note->shard_id == NULL)
         return false;
     return node_is_voter(n->master != NULL ? n->master : n) && strcmp(note->shard_id, n->shard_id) == 0;
 }
@@ -86,32 +93,47 @@ static bool has_claims(const struct codec_header *h)
     return h->type == CODEC_PING || h->type == CODEC_PONG || h->type == CODEC_MEET || h->type == CODEC_UPDATE;
 }
 
-bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct codec_header *h,
-                              const struct identity_note *note)
+/* Invariant 4. A node that joins this cluster takes its identity as soon as it knows one member. */
+static bool may_be_founding_another(const struct cluster *c, const struct identity_note *note)
 {
+    return note->run != 0 && note->cluster == 0 && !knows_me(c, note) && cluster_identity_get(c) != 0 &&
+           !identity_has_bug(c, IDENTITY_BUG_CLUSTERS_MERGE);
+}
+
+enum trust cluster_identity_trust(struct cluster *c, const struct link *l, struct node *sender, const struct codec_header *h,
+                                  const struct identity_note *note)
+{
+    const bool shows_cluster = note->run != 0 || !l->identity.is_capable;
+
     if (cluster_is_group(c) || cluster_features(c) == 0)
-        return true;
-    if (note->run != 0 || !l->identity.is_capable)
+        return TRUST_ALL;
+    if (may_be_founding_another(c, note)) {
+        sender->identity.cluster = PEER_CLUSTER_UNKNOWN;
+        return slots_are_none(h->slots) || node_is(sender, NODE_HANDSHAKE) ? TRUST_NO_GOSSIP : TRUST_NOTHING;
+    }
+    if (shows_cluster)
         sender->identity.cluster = PEER_CLUSTER_SAME;
     if (note->cluster != 0 && prevails(c, sender, note))
         set_identity(c, note->cluster);
-    return sender->identity.cluster == PEER_CLUSTER_SAME || (sender->identity.cluster == PEER_CLUSTER_UNKNOWN && !has_claims(h));
+    if (sender->identity.cluster == PEER_CLUSTER_OTHER || (sender->identity.cluster == PEER_CLUSTER_UNKNOWN && has_claims(h)))
+        return TRUST_NOTHING;
+    return shows_cluster ? TRUST_ALL : TRUST_NO_GOSSIP;
 }
 
-/* Any of them could have told this node of an identity. */
-static bool has_heard_working_peers(const struct cluster *c)
-{
-    for (size_t i = 1; i < c->node_count; i++)
-        if (!node_is(c->nodes[i], NODE_HANDSHAKE | NODE_PFAIL | NODE_FAIL) && !identity_has_admitted(c, c->nodes[i]))
-            return false;
-    return true;
-}
-
+/* The working Cairn master with the lowest ID draws it, when it has heard every working peer, because any of them may have one. */
 static bool may_draw_identity(const struct cluster *c)
 {
-    if (cluster_is_group(c) || cluster_features(c) == 0 || !c->is_confirmed || !has_peer(c))
+    if (cluster_is_group(c) || cluster_features(c) == 0 || !c->is_confirmed || !node_is_voter(c->myself) || c->assigned_count < SLOTS)
         return false;
-    return c->owner[0] == c->myself && c->assigned_count == SLOTS && has_heard_working_peers(c);
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (node_is(n, NODE_HANDSHAKE | NODE_PFAIL | NODE_FAIL))
+            continue;
+        if (!identity_has_admitted(c, n) || (node_is_voter(n) && node_has(n, CODEC_FEATURE_IDENTITY) && strcmp(n->id, c->myself->id) < 0))
+            return false;
+    }
+    return has_peer(c);
 }
 
 void cluster_identity_tick(struct cluster *c)

@@ -1,5 +1,5 @@
 /*
- * cluster_identity.h - the random number that tells one cluster from another (rule 15). A replica group has its list instead.
+ * cluster_identity.h - the random number that tells one cluster from another (rules 15 and 16). A group has its list instead.
  */
 #ifndef CAIRN_CLUSTER_IDENTITY_CLUSTER_IDENTITY_H
 #define CAIRN_CLUSTER_IDENTITY_CLUSTER_IDENTITY_H
@@ -19,12 +19,15 @@ bool cluster_identity_conflicts(const struct cluster *c, const struct identity_n
 bool cluster_identity_takes_message(struct cluster *c, struct link *l, struct node *sender, const struct codec_header *h,
                                     const struct identity_note *note);
 
+/* How much of a message may be used. Every PING is answered. */
+enum trust { TRUST_NOTHING, TRUST_NO_GOSSIP, TRUST_ALL };
+
 /*
- * Learns from a message of an admitted process, or from one that completes a handshake with `sender`. Returns false if the sender has yet
- * to show that it belongs to this cluster. It is then answered, but what it says must change nothing.
+ * Learns from a message of an admitted process, or from one that completes a handshake with `sender`. With TRUST_NO_GOSSIP, the message
+ * must not introduce any node.
  */
-bool cluster_identity_vouches(struct cluster *c, const struct link *l, struct node *sender, const struct codec_header *h,
-                              const struct identity_note *note);
+enum trust cluster_identity_trust(struct cluster *c, const struct link *l, struct node *sender, const struct codec_header *h,
+                                  const struct identity_note *note);
 
 /* Draws the identity of a new cluster, and gives it up when only this node is left and lacks slots. */
 void cluster_identity_tick(struct cluster *c);

@@ -1,5 +1,5 @@
 /*
- * unknown_node.c - decides whether a node that is not in the table may complete a handshake (rules 13 to 15).
+ * unknown_node.c - decides whether a node that is not in the table may complete a handshake (rules 13 to 16).
  */
 #include "cluster/identity/unknown_node.h"
 
@@ -69,20 +69,39 @@ static bool refuses_usurper(struct cluster *c, const struct codec_header *h, boo
     return true;
 }
 
-/* Redis and older releases have no identity to show. If their cluster serves, it has slots that this one has too. */
+/* A node without slots does not say which slots its cluster has, but it says whether that cluster serves. */
+static bool competes_for_slots(const struct cluster *c, const struct codec_header *h)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (bit_get(h->slots, slot) && c->owner[slot] != NULL)
+            return true;
+    return c->assigned_count == SLOTS && h->state == 0;
+}
+
+static bool has_working_peer(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (!node_is(c->nodes[i], NODE_HANDSHAKE | NODE_PFAIL | NODE_FAIL))
+            return true;
+    return false;
+}
+
+/* Rule 16. One side has no identity to show, such as Redis or a cluster that has just been created. */
 static bool looks_foreign(const struct cluster *c, const struct codec_header *h, struct slice message)
 {
-    if ((h->features & CODEC_FEATURE_IDENTITY) != 0 || !region_generations_match(h->generation, c->generation))
+    if (cluster_is_group(c) || !region_generations_match(h->generation, c->generation))
         return false;
     if (removal_has(c, h->sender) || (h->master[0] != '\0' && node_find(c, h->master) != NULL)) /* a former member */
         return false;
-    return cluster_identity_get(c) != 0 && c->assigned_count == SLOTS && h->state == 0 && gossip_names_only_strangers(c, h, message);
+    return has_working_peer(c) && competes_for_slots(c, h) && gossip_names_only_strangers(c, h, message);
 }
 
 /* Rule 15. Gossip would introduce the other masters, whose epochs may be greater than the sender's. */
 static bool refuses_other_cluster(struct cluster *c, const struct codec_header *h, const struct identity_note *note, struct slice message)
 {
-    if (node_find(c, h->sender) != NULL || !(cluster_identity_conflicts(c, note) || looks_foreign(c, h, message)))
+    const bool can_compare = note->cluster != 0 && cluster_identity_get(c) != 0;
+
+    if (node_find(c, h->sender) != NULL || !(can_compare ? cluster_identity_conflicts(c, note) : looks_foreign(c, h, message)))
         return false;
     action_log(c, LOG_WARNING,
                "Refusing to meet the unknown node %s with port %u, because it belongs to another cluster with the same slots", h->sender,
@@ -90,13 +109,13 @@ static bool refuses_other_cluster(struct cluster *c, const struct codec_header *
     return true;
 }
 
-/* A first MEET has no note. If its sender seems to be of another cluster, the answer shows it that, so it logs the reason and gives up. */
+/* The answer lets a Cairn node of another cluster refuse in turn. It would otherwise repeat the MEET, until a restart lets one through. */
 static bool refuses_meet(struct cluster *c, struct link *l, const struct codec_header *h, const struct identity_note *note,
                          struct slice message)
 {
-    if (!refuses_other_cluster(c, h, note, message) && !refuses_usurper(c, h, false))
-        return false;
-    if (l->identity.is_capable && cluster_identity_get(c) != 0 && gossip_names_only_strangers(c, h, message))
+    if (!refuses_other_cluster(c, h, note, message))
+        return refuses_usurper(c, h, false);
+    if (l->identity.is_capable)
         message_send_ping(c, l, CODEC_PONG);
     return true;
 }

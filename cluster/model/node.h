@@ -88,6 +88,7 @@ struct node {
     msec_t joined;     /* 0: it was known at the start */
     bool was_banned;   /* at that time: a MEET has brought it back soon after a CLUSTER FORGET */
     bool was_met;      /* it has joined by a handshake with this node, or with one that keeps no list of removed nodes */
+    bool was_asked;    /* in a handshake: it has answered the PING that precedes the MEET */
     msec_t meet_sent;  /* the last MEET to it, until it shows that it knows this node; otherwise 0 */
     msec_t dial_at;    /* of a silent node in a large cluster: it is not dialled again before, unless it is heard */
     msec_t name_at;    /* its host name is not tried again before: dial.c */

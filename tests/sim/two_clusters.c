@@ -141,19 +141,42 @@ static void bridge(struct history *h)
     introduce(h, first + count - 1, member_of(h, 1 - side));
 }
 
-/* Its former cluster still lists it. It may get slots in the new one, and the operator may try to bring it back without a reset. */
+/* Its cluster still lists it. Returns false if a node has moved already, because a second one could be the last of its shard. */
+static bool reset_without_forget(struct history *h, unsigned machine)
+{
+    for (unsigned i = 0; i < FIRST_EMPTY; i++)
+        if (h->has_moved[i])
+            return false;
+    h->has_moved[machine] = true;
+    if (!world_command(h->world, machine, CLUSTER_CMD_RESET, "soft").ok)
+        checker_fail(&h->checker, "node %u refuses a reset", machine);
+    run(h, below(h, 2 * TIMEOUT_MS));
+    return true;
+}
+
+/* As redis-cli --cluster create does it: the slots come first. */
+static void found_third_cluster(struct history *h)
+{
+    const unsigned machine = member_of(h, below(h, 2)), partner = FIRST_EMPTY + h->empty_used;
+
+    if (h->empty_used == EMPTY || !reset_without_forget(h, machine))
+        return;
+    h->empty_used++;
+    (void)world_command(h->world, machine, CLUSTER_CMD_ADDSLOTSRANGE, "0 9999");
+    (void)world_command(h->world, partner, CLUSTER_CMD_ADDSLOTSRANGE, "10000 16383");
+    (void)world_command(h->world, machine, CLUSTER_CMD_BUMPEPOCH, "");
+    run(h, below(h, TIMEOUT_MS));
+    introduce(h, machine, partner);
+}
+
+/* It may get slots in the other cluster, and the operator may try to bring it back without a reset. */
 static void move_without_forget(struct history *h)
 {
     const unsigned side = below(h, 2), machine = member_of(h, side), contact = member_of(h, 1 - side);
     const struct node *me = core_of(h, contact)->myself;
 
-    for (unsigned i = 0; i < FIRST_EMPTY; i++)
-        if (h->has_moved[i]) /* a second one could be the last node of a shard */
-            return;
-    h->has_moved[machine] = true;
-    if (!world_command(h->world, machine, CLUSTER_CMD_RESET, "soft").ok)
-        checker_fail(&h->checker, "node %u refuses a reset", machine);
-    run(h, below(h, 2 * TIMEOUT_MS));
+    if (!reset_without_forget(h, machine))
+        return;
     introduce(h, machine, contact);
     run(h, SETTLE_MS);
     if (node_find(core_of(h, contact), world_node(h->world, machine)->id) == NULL)
@@ -193,7 +216,7 @@ static void check_side(struct history *h, unsigned side)
 
 static void play(struct history *h)
 {
-    static void (*const mistakes[])(struct history *) = {meet_directly, bridge, bridge, move_without_forget};
+    static void (*const mistakes[])(struct history *) = {meet_directly, bridge, bridge, move_without_forget, found_third_cluster};
 
     run(h, SETTLE_MS);
     for (unsigned i = 0; i < MISTAKES && !h->checker.failed; i++) {

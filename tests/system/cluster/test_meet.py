@@ -108,8 +108,7 @@ def _() -> None:
         maps = [cluster.slot_map(cluster.nodes[0]) for cluster in (first, second)]
         for sender, receiver in zip(second.nodes, reversed(first.nodes)):
             must(sender, "CLUSTER", "MEET", "127.0.0.1", receiver.port)
-            wait_until(lambda: f"Refusing to meet the unknown node {second.id_of(sender)}" in receiver.log_tail(100), 30, "a refusal")
-            wait_until(lambda: f"Refusing to meet the unknown node {first.id_of(receiver)}" in sender.log_tail(100), 30, "it gives up")
+            wait_until(lambda: f"Refusing to meet the unknown node {first.id_of(receiver)}" in sender.log_tail(100), 30, "a refusal")
         for cluster, slots in zip((first, second), maps):
             equal([cluster.slot_map(node) for node in cluster.nodes], [slots] * 5)
         equal({len(first.table(node)) for node in first.nodes}, {5})
@@ -152,6 +151,33 @@ def _() -> None:
         equal([lists_any(former, members, [node]), len(former.table(node))], [False, 4])
 
 
+@test("a node that was reset and founds a new cluster takes nothing from its former one", seconds=120)
+def _() -> None:
+    with Cluster(3, cluster_node_timeout=2000) as former, Cluster(2, create=False) as empty:
+        members, node = list(former.nodes), add_replica(former, former.nodes[0])
+        wait_identity(former)
+        slots = [row[:3] for row in former.slot_map(members[0])]
+        must(node, "CLUSTER", "RESET", "SOFT")
+        must(node, "CLUSTER", "ADDSLOTSRANGE", 0, 9999)
+        must(node, "CLUSTER", "BUMPEPOCH")
+        for other in empty.nodes:
+            meet(node, other)
+        wait_until(lambda: "fail" in former.table(members[0])[former.id_of(node)]["flags"], 30, "it counts as failed")
+        equal([[row[:3] for row in former.slot_map(member)] for member in members], [slots] * 3)
+        equal(lists_any(former, members, empty.nodes), False)
+
+
+@test("a cluster that lacks one slot does not merge with another one")
+def _() -> None:
+    with Cluster(3) as first, Cluster(3) as second:
+        wait_identity(first, second)
+        for node in reversed(first.nodes):
+            must(node, "CLUSTER", "DELSLOTS", 16383)
+        meet(first.nodes[0], second.nodes[0])
+        wait_until(lambda: "belongs to another cluster" in first.nodes[0].log_tail(100), 30, "a refusal")
+        equal(lists_any(first, first.nodes, second.nodes) or lists_any(first, second.nodes, first.nodes), False)
+
+
 @test("a master that has forgotten its only peer has the same cluster identity when another one joins")
 def _() -> None:
     with Cluster(1, create=False) as cluster:
@@ -168,12 +194,16 @@ def _() -> None:
         equal({node.info("repair")["cluster_identity"] for node in cluster.nodes}, {identity})
 
 
-@test("a cluster refuses the MEET of a Redis cluster")
+@test("a cluster does not merge with a Redis cluster, whichever gets the MEET")
 def _() -> None:
     with Cluster(3) as cluster, Cluster(3, binaries=[program("redis-server", "redis-server")] * 3) as redis:
         wait_identity(cluster)
+        meets = redis.info(redis.nodes[1]).get("cluster_stats_messages_meet_received")
         meet(redis.nodes[0], cluster.nodes[1])
-        wait_until(lambda: "belongs to another cluster" in cluster.nodes[1].log_tail(100), 30, "a refusal")
+        meet(cluster.nodes[2], redis.nodes[1])
+        for node in cluster.nodes[1:]:
+            wait_until(lambda: "belongs to another cluster" in node.log_tail(100), 30, "a refusal")
+        equal(redis.info(redis.nodes[1]).get("cluster_stats_messages_meet_received"), meets)
         equal(lists_any(cluster, cluster.nodes, redis.nodes) or lists_any(cluster, redis.nodes, cluster.nodes), False)
 
 
