@@ -248,6 +248,12 @@ static bool has_other_identity(const struct census *c, const struct census_node 
     return !n->row.is_standby || !info_text_is(info, "region_name", n->row.region);
 }
 
+static void note_other_cluster(struct census_node *n)
+{
+    snprintf(n->problem, sizeof n->problem, "it has joined another cluster");
+    n->is_in_other_cluster = true;
+}
+
 static void read_report(const struct census *c, const struct census_options *o, struct census_node *n, struct net_call *call)
 {
     const struct slice info = bulk_of(call, ASK_INFO);
@@ -272,8 +278,7 @@ static void read_report(const struct census *c, const struct census_options *o, 
         return;
     }
     if (n->is_member && has_other_identity(c, n, info)) {
-        snprintf(n->problem, sizeof n->problem, "it has joined another cluster");
-        n->is_in_other_cluster = true;
+        note_other_cluster(n);
         return;
     }
     if (n->is_member && find_twin(c, bulk_of(call, ASK_NODES), &twin)) {
@@ -295,6 +300,27 @@ static void read_report(const struct census *c, const struct census_options *o, 
         n->migrations = call->replies.items[ASK_MIGRATIONS];
         call->replies.items[ASK_MIGRATIONS] = (struct answer){.kind = ANSWER_NULL};
     }
+}
+
+/* Rule 5, for a node whose new cluster has no identity. One that knows no node may merely have been reset, or have forgotten the seed. */
+static bool has_left_for_another(const struct admin *a, const struct census *c, const struct census_node *n, const struct net_call *call)
+{
+    struct node_table *t;
+    struct answer nodes;
+    bool has_left;
+
+    if (!n->is_member || n->row.is_myself || c->identity == 0 || !info_text_is(bulk_of(call, ASK_INFO), "cluster_identity", "0") ||
+        ADMIN_ASK(a, &n->endpoint, &nodes, "CLUSTER", "NODES") != OK)
+        return false;
+    t = xcalloc(1, sizeof *t);
+    has_left = node_table_read_nodes(t, buf_slice(&nodes.text)) == OK && node_table_myself(t) != NULL &&
+               strcmp(node_table_myself(t)->id, n->row.id) == 0 && t->count > 1;
+    for (const struct census_node *other = c->nodes; other < c->nodes + c->count && has_left; other++)
+        has_left = other == n || !other->is_member || node_table_find(t, other->row.id) == NULL;
+    node_table_fini(t);
+    free(t);
+    answer_free(&nodes);
+    return has_left;
 }
 
 static const char *why_not_asked(const struct census_options *o, const struct census_node *n)
@@ -325,7 +351,12 @@ static enum err ask_all(const struct admin *a, const struct census_options *o, s
         }
         if (next->error == ERR_CLOSED)
             e = net_call_result(next);
-        read_report(c, o, &c->nodes[i], next);
+        if (has_left_for_another(a, c, &c->nodes[i], next)) {
+            note_other_cluster(&c->nodes[i]);
+            c->nodes[i].row.has_lost_address = true; /* it still answers on the bus, so it may never be marked as failed */
+        } else {
+            read_report(c, o, &c->nodes[i], next);
+        }
         net_call_fini(next++);
     }
     free(calls);
