@@ -100,6 +100,7 @@ bool handshake_on_reply(struct cluster *c, struct link *l, const struct codec_he
     }
     if (node_is(n, NODE_HANDSHAKE) && l->precedes_meet) {
         n->was_asked = true;
+        n->created = c->now; /* the MEET gets its full time */
         node_set_flags(c, n, NODE_MEET, 0);
         link_close(c, l);
         return false;
