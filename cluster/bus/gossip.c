@@ -192,20 +192,20 @@ static void learn_node(struct cluster *c, struct node *sender, const struct code
     action_log(c, LOG_VERBOSE, "Node %.40s (%s:%u) learnt from gossip of %.40s", n->id, n->ip, n->port, sender->id);
 }
 
-bool gossip_names_only_strangers(const struct cluster *c, const struct codec_header *h, struct slice message)
+enum gossip_company gossip_company_of(const struct cluster *c, const struct codec_header *h, struct slice message)
 {
     bool has_peer = false;
 
     for (unsigned i = 0; i < h->count; i++) {
         struct codec_gossip g;
 
-        if (!codec_read_gossip(message, i, &g))
+        if (!codec_read_gossip(message, i, &g) || strcmp(g.id, c->myself->id) == 0) /* a former cluster may still list this node */
             continue;
         if (node_find(c, g.id) != NULL)
-            return false;
+            return GOSSIP_MEMBERS;
         has_peer |= (g.flags & (NODE_NOADDR | NODE_FAIL | NODE_PFAIL)) == 0;
     }
-    return has_peer;
+    return has_peer ? GOSSIP_STRANGERS : GOSSIP_NOBODY;
 }
 
 bool gossip_names_twin(const struct cluster *c, const struct codec_header *h, struct slice message)

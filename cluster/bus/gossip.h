@@ -12,8 +12,9 @@ unsigned gossip_write(struct cluster *c, struct buf *b);
 /* Applies the gossip section of a PING, PONG or MEET of a known sender. It adds nodes only if may_introduce is true. */
 void gossip_read(struct cluster *c, struct node *sender, const struct codec_header *h, struct slice message, bool may_introduce);
 
-/* Whether the sender of this message is in touch with other nodes, and names none that is known here. */
-bool gossip_names_only_strangers(const struct cluster *c, const struct codec_header *h, struct slice message);
+/* Whom a message names: a peer of this node, otherwise a working one that is not, otherwise nobody that counts. */
+enum gossip_company { GOSSIP_MEMBERS, GOSSIP_STRANGERS, GOSSIP_NOBODY };
+enum gossip_company gossip_company_of(const struct cluster *c, const struct codec_header *h, struct slice message);
 
 /* Whether a peer that answers this node at one address also answers the sender of this message at another. */
 bool gossip_names_twin(const struct cluster *c, const struct codec_header *h, struct slice message);

@@ -35,11 +35,14 @@ uint64_t cluster_identity_get(const struct cluster *c)
     return !has_peer(c) || (c->identity->has_freed_slots && c->assigned_count < SLOTS) ? 0 : c->identity->cluster;
 }
 
+static bool differs(const struct cluster *c, uint64_t own, const struct identity_note *note)
+{
+    return own != 0 && note->cluster != 0 && own != note->cluster && !identity_has_bug(c, IDENTITY_BUG_CLUSTERS_MERGE);
+}
+
 bool cluster_identity_conflicts(const struct cluster *c, const struct identity_note *note)
 {
-    const uint64_t own = cluster_identity_get(c);
-
-    return own != 0 && note->cluster != 0 && own != note->cluster && !identity_has_bug(c, IDENTITY_BUG_CLUSTERS_MERGE);
+    return differs(c, cluster_identity_get(c), note);
 }
 
 static bool knows_me(const struct cluster *c, const struct identity_note *note)
@@ -55,16 +58,25 @@ static bool shares_slots(const struct cluster *c, const struct node *n, const st
     return node_is_voter(n->master != NULL ? n->master : n) && strcmp(note->shard_id, n->shard_id) == 0;
 }
 
-/* Only an answer at the node's address counts against it, because another process may have its ID. */
+/* A master counts as failing at once, because clients that are sent there would write into the other cluster. */
+static void mark_foreign(struct cluster *c, struct node *n)
+{
+    action_log(c, LOG_WARNING, "Ignoring node %s at %s:%u, because it has joined another cluster. Remove it from this one", n->id,
+               node_host(c, n), n->port);
+    n->identity.cluster = PEER_CLUSTER_OTHER;
+    if (node_is_voter(n))
+        n->ping_sent = n->data_received = c->now - c->config.node_timeout_ms;
+}
+
+/* Only an answer at the node's address marks it, because another process may have its ID. Freeing slots does not lift the mark. */
 static bool is_foreign(struct cluster *c, const struct link *l, struct node *n, const struct identity_note *note)
 {
-    if (!cluster_identity_conflicts(c, note) || shares_slots(c, n, note))
+    const bool is_marked = n->identity.cluster == PEER_CLUSTER_OTHER;
+
+    if (!differs(c, is_marked ? c->identity->cluster : cluster_identity_get(c), note) || shares_slots(c, n, note))
         return false;
-    if (l == n->out && n->identity.cluster != PEER_CLUSTER_OTHER) {
-        action_log(c, LOG_WARNING, "Ignoring node %s at %s:%u, because it has joined another cluster. Remove it from this one", n->id,
-                   node_host(c, n), n->port);
-        n->identity.cluster = PEER_CLUSTER_OTHER;
-    }
+    if (l == n->out && !is_marked)
+        mark_foreign(c, n);
     return true;
 }
 
@@ -96,7 +108,7 @@ static bool has_claims(const struct codec_header *h)
 /* Invariant 4. A node that joins this cluster takes its identity as soon as it knows one member. */
 static bool may_be_founding_another(const struct cluster *c, const struct identity_note *note)
 {
-    return note->run != 0 && note->cluster == 0 && !knows_me(c, note) && cluster_identity_get(c) != 0 &&
+    return note->run != 0 && note->cluster == 0 && !knows_me(c, note) && c->identity->cluster != 0 &&
            !identity_has_bug(c, IDENTITY_BUG_CLUSTERS_MERGE);
 }
 

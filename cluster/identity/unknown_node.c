@@ -89,11 +89,16 @@ static bool has_working_peer(const struct cluster *c)
 /* Rule 16. One side has no identity to show, such as Redis or a cluster that has just been created. */
 static bool looks_foreign(const struct cluster *c, const struct codec_header *h, struct slice message)
 {
+    const enum gossip_company company = gossip_company_of(c, h, message);
+
     if (cluster_is_group(c) || !region_generations_match(h->generation, c->generation))
         return false;
     if (removal_has(c, h->sender) || (h->master[0] != '\0' && node_find(c, h->master) != NULL)) /* a former member */
         return false;
-    return has_working_peer(c) && competes_for_slots(c, h) && gossip_names_only_strangers(c, h, message);
+    if (company == GOSSIP_MEMBERS || !has_working_peer(c) || !competes_for_slots(c, h))
+        return false;
+    /* Redis names nobody to a stranger if its cluster has two nodes, and sometimes if it has three. */
+    return company == GOSSIP_STRANGERS || ((h->features & CODEC_FEATURE_IDENTITY) == 0 && cluster_identity_get(c) != 0 && c->ok);
 }
 
 /* Rule 15. Gossip would introduce the other masters, whose epochs may be greater than the sender's. */

@@ -9,6 +9,15 @@ from harness.runner import equal, skip, test, true
 from harness.server import Server, free_port, must, subject_is_redis, wait_until
 
 
+def wait_identity(*clusters: Cluster) -> None:
+    for node in (node for cluster in clusters for node in cluster.nodes):
+        wait_until(lambda: node.info("repair")["cluster_identity"] != "0", 30, "the node has its cluster's identity")
+
+
+def meet(node: Server, other: Server) -> None:
+    must(node, "CLUSTER", "MEET", "127.0.0.1", other.port)
+
+
 def joins_once_it_can_be_reached(peer_program: str | None) -> None:
     if subject_is_redis():
         skip("Redis 7.0 sends MEET only once")
@@ -50,6 +59,21 @@ def _() -> None:
         wait_until(lambda: peer_id in cluster.table(joining) and cluster.id_of(joining) in cluster.table(peer), 30, "both know each other")
 
 
+@test("a member's MEET outlasts such a stall too")
+def _() -> None:
+    with Cluster(3, cluster_node_timeout=1000) as cluster:
+        wait_identity(cluster)
+        member, peer = cluster.nodes[0], cluster.add_server(cluster_node_timeout=1000)
+        peer_id = cluster.id_of(peer)
+        peer.pause()
+        try:
+            meet(member, peer)
+            time.sleep(2.5)
+        finally:
+            peer.resume()
+        wait_until(lambda: peer_id in cluster.table(member), 30, "it has joined")
+
+
 @test("a node that is met again just after CLUSTER FORGET stays a member")
 def _() -> None:
     if subject_is_redis():
@@ -81,15 +105,6 @@ def _() -> None:
             wait_until(lambda: f"Refusing to meet the unknown node {cluster.id_of(node)}" in member.log_tail(100), 30, "a refusal")
         wait_until(lambda: strangers[2].info("replication")["role"] == "slave", 30, "the outdated master follows the member")
         equal([member.info("replication")["role"], cluster.info(member)["cluster_known_nodes"]], ["master", "2"])
-
-
-def wait_identity(*clusters: Cluster) -> None:
-    for node in (node for cluster in clusters for node in cluster.nodes):
-        wait_until(lambda: node.info("repair")["cluster_identity"] != "0", 30, "the node has its cluster's identity")
-
-
-def meet(node: Server, other: Server) -> None:
-    must(node, "CLUSTER", "MEET", "127.0.0.1", other.port)
 
 
 def lists_any(cluster: Cluster, members: list[Server], others: list[Server]) -> bool:
@@ -143,6 +158,9 @@ def _() -> None:
         must(node, "CLUSTER", "BUMPEPOCH")
         wait_until(lambda: "has joined another cluster" in members[0].log_tail(100), 30, "its former master notices")
         meet(node, members[0])
+        must(members[0], "CLUSTER", "DELSLOTS", 0)      # which suspends its identity
+        time.sleep(1.5)
+        must(members[0], "CLUSTER", "ADDSLOTS", 0)
         wait_until(lambda: "fail" in former.table(members[0])[former.id_of(node)]["flags"], 30, "it counts as failed")
         equal({member: former.table(member)[former.id_of(member)]["slots"] for member in members}, slots)
         equal(lists_any(former, members, present.nodes), False)
@@ -205,6 +223,29 @@ def _() -> None:
             wait_until(lambda: "belongs to another cluster" in node.log_tail(100), 30, "a refusal")
         equal(redis.info(redis.nodes[1]).get("cluster_stats_messages_meet_received"), meets)
         equal(lists_any(cluster, cluster.nodes, redis.nodes) or lists_any(cluster, redis.nodes, cluster.nodes), False)
+
+
+@test("a member does not meet a Redis master with the same slots, although that names no other node")
+def _() -> None:
+    with Cluster(3) as cluster, Cluster(1, binaries=[program("redis-server", "redis-server")], create=False) as redis:
+        wait_identity(cluster)
+        must(master := redis.nodes[0], "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        meet(cluster.nodes[0], master)
+        wait_until(lambda: "belongs to another cluster" in cluster.nodes[0].log_tail(100), 30, "a refusal")
+        equal(len(redis.table(master)), 1)
+
+
+@test("remove leaves alone a node that was reset and has joined a cluster without an identity")
+def _() -> None:
+    with Cluster(3) as former, Cluster(1, create=False) as present:
+        member, node = former.nodes[0], add_replica(former, former.nodes[0])
+        wait_identity(former)
+        node_id = former.id_of(node)
+        must(node, "CLUSTER", "RESET", "SOFT")
+        meet(node, present.nodes[0])
+        wait_until(lambda: present.id_of(present.nodes[0]) in former.table(node), 30, "it has joined")
+        tool("remove", member.address, node_id)
+        equal([node_id in former.table(member), former.id_of(node), len(former.table(node))], [False, node_id, 2])
 
 
 @test("two clusters can be merged after each has given up the other's slots")

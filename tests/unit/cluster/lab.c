@@ -2,6 +2,7 @@
  * lab.c - the bench.
  */
 #include "cluster/identity/identity_state.h"
+#include "cluster/model/slots.h"
 #include "lab.h"
 
 #include <stdio.h>
@@ -127,6 +128,7 @@ struct codec_header lab_header(const struct peer *p, enum codec_type type)
         .port = p->port,
         .bus_port = (uint16_t)(p->port + 10000),
         .flags = p->master != NULL ? NODE_REPLICA | NODE_MYSELF : NODE_MASTER | NODE_MYSELF,
+        .state = slots_are_none(owner->slots), /* a new node does not serve */
         .mflags = (uint8_t)p->mflags,
         .features = (uint8_t)p->features,
         .current_epoch = p->current_epoch,
@@ -213,12 +215,24 @@ struct node *lab_node(const struct lab *l, const struct peer *p)
     return node_find(l->core, p->id);
 }
 
+static void accept_next_dial(struct lab *l, struct peer *p)
+{
+    const struct cluster_action *a;
+
+    lab_ticks(l, CLUSTER_TICK_MS);
+    a = lab_action(l, CLUSTER_CONNECT, 0);
+    for (unsigned n = 1; a != NULL && strcmp(a->text, p->ip) != 0; n++)
+        a = lab_action(l, CLUSTER_CONNECT, n);
+    ck_assert_ptr_nonnull(a);
+    p->out = a->link;
+    lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = p->out});
+}
+
 /* The core meets it, connects, says MEET; the peer answers and connects back. */
 struct peer *lab_peer(struct lab *l, unsigned i, char digit, uint64_t config_epoch, int first, int last)
 {
     struct peer *p = &l->peers[i];
     char words[80];
-    const struct cluster_action *a;
 
     memset(p, 0, sizeof *p);
     memset(p->id, digit, CLUSTER_ID_SIZE);
@@ -229,13 +243,11 @@ struct peer *lab_peer(struct lab *l, unsigned i, char digit, uint64_t config_epo
         bit_set(p->slots, (unsigned)s);
     snprintf(words, sizeof words, "%s %u", p->ip, p->port);
     ck_assert_str_eq(lab_reply(l, CLUSTER_CMD_MEET, words), "OK");
-    lab_ticks(l, CLUSTER_TICK_MS);
-    a = lab_action(l, CLUSTER_CONNECT, 0);
-    for (unsigned n = 1; a != NULL && strcmp(a->text, p->ip) != 0; n++)
-        a = lab_action(l, CLUSTER_CONNECT, n);
-    ck_assert_ptr_nonnull(a);
-    p->out = a->link;
-    lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = p->out});
+    accept_next_dial(l, p);
+    if (lab_sent(l, CODEC_MEET, 0) == NULL) { /* a core with a cluster identity sends a PING first */
+        lab_pong(l, p);
+        accept_next_dial(l, p);
+    }
     ck_assert_ptr_nonnull(lab_sent(l, CODEC_MEET, 0));
     lab_pong(l, p);
     p->in = CLUSTER_LINK_INBOUND | ++l->next_inbound;
