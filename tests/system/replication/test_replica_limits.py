@@ -208,8 +208,10 @@ def add_uneven_batch_test(what: str, prepare: tuple[object, ...], change: tuple[
             pour(c, ((prepare[0], key, *prepare[1:]) for key in long))
             follow(replica, master)
             replica.pause()
-            pour(c, (words for i, key in enumerate(short) for words in
-                     ((change[0], long[2 * i], *change[1:]), (change[0], long[2 * i + 1], *change[1:]), ("INCR", key))))
+            batch = [words for i, key in enumerate(short) for words in
+                     ((change[0], long[2 * i], *change[1:]), (change[0], long[2 * i + 1], *change[1:]), ("INCR", key))]
+            for first in range(0, len(batch), 30):  # pipelined, because a replica applies commands that trickle in one by one
+                equal([reply for reply in c.pipeline(batch[first:first + 30]) if reply[0] == "-"], [])
             replica.resume()
             wait_caught_up(replica, master)
             replica.check_peak(change[0])
