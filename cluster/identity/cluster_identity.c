@@ -2,7 +2,7 @@
  * cluster_identity.c - see cluster_identity.h.
  *
  * (1) A node takes the identity with the first note that has one, before it reads any gossip of that message. So a new node that meets two
- *     clusters belongs to one of them, and never tells one of the other's nodes.
+ *     clusters belongs to only one of them, and introduces no member of one to the other.
  * (2) Nodes that share slots never split. If they have drawn two identities, as both sides of a partition can, the lower one prevails.
  * (3) Only a PING, PONG or MEET has a note, and the first one to a new peer has none. So the last note of a node decides for these too.
  * (4) A node that has been reset may be founding another cluster, which has no identity yet. Its slots and its gossip do not count here.
@@ -29,7 +29,7 @@ static bool has_peer(const struct cluster *c)
     return false;
 }
 
-/* A master that is a whole cluster by itself may join another one. Otherwise it keeps its identity for the nodes that it has forgotten. */
+/* A lone master shows none, so that it can join another cluster. It keeps its identity, because a node that it has forgotten may return. */
 uint64_t cluster_identity_get(const struct cluster *c)
 {
     return !has_peer(c) || (c->identity->has_freed_slots && c->assigned_count < SLOTS) ? 0 : c->identity->cluster;
