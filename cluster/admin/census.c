@@ -238,14 +238,14 @@ static bool find_twin(const struct census *c, struct slice nodes, struct net_end
     return is_found;
 }
 
-/* Rule 5. Two regions that are both active may each have drawn an identity, and the tools must still see both. */
+/* Rule 5. Two generations of regions may each have drawn an identity, and the tools must still see both. */
 static bool has_other_identity(const struct census *c, const struct census_node *n, struct slice info)
 {
-    const uint64_t identity = info_text_number(info, "cluster_identity");
+    const uint64_t identity = info_text_number(info, "cluster_identity"), generation = info_text_number(info, "region_generation");
 
     if (identity == 0 || c->identity == 0 || identity == c->identity)
         return false;
-    return !n->row.is_standby || !info_text_is(info, "region_name", n->row.region);
+    return generation == 0 || c->generation == 0 || (generation == c->generation && !n->row.is_standby);
 }
 
 static void note_other_cluster(struct census_node *n)
@@ -302,14 +302,16 @@ static void read_report(const struct census *c, const struct census_options *o, 
     }
 }
 
-/* Rule 5, for a node whose new cluster has no identity. One that knows no node may merely have been reset, or have forgotten the seed. */
+/* Rule 5, if the identity does not decide it. A node that knows no node may merely have been reset, or have forgotten the seed. */
 static bool has_left_for_another(const struct admin *a, const struct census *c, const struct census_node *n, const struct net_call *call)
 {
+    const struct slice info = bulk_of(call, ASK_INFO);
     struct node_table *t;
     struct answer nodes;
     bool has_left;
 
-    if (!n->is_member || n->row.is_myself || c->identity == 0 || !info_text_is(bulk_of(call, ASK_INFO), "cluster_identity", "0") ||
+    if (!n->is_member || n->row.is_myself || c->identity == 0 || info_text_field(info, "cluster_identity").data == NULL ||
+        info_text_number(info, "cluster_identity") == c->identity || has_other_identity(c, n, info) ||
         ADMIN_ASK(a, &n->endpoint, &nodes, "CLUSTER", "NODES") != OK)
         return false;
     t = xcalloc(1, sizeof *t);
@@ -445,6 +447,7 @@ static enum err fill(const struct admin *a, const struct census_options *o, cons
                      struct census *c)
 {
     c->kind = census_kind_of(bulk_of(seed, ASK_INFO));
+    c->generation = info_text_number(bulk_of(seed, ASK_INFO), "region_generation");
     c->identity = info_text_number(bulk_of(seed, ASK_INFO), "cluster_identity");
     c->is_rehearsal = info_text_is(bulk_of(seed, ASK_INFO), "region_rehearsal", "1");
     c->nodes = xcalloc(t->count + o->candidate_count, sizeof *c->nodes);

@@ -45,8 +45,9 @@ struct census_node {
 
 struct census {
     enum census_kind kind;
-    bool is_rehearsal; /* the seed is in one */
-    uint64_t identity; /* the cluster identity of the seed; 0: it has none */
+    bool is_rehearsal;   /* the seed is in one */
+    uint64_t identity;   /* the cluster identity of the seed; 0: it has none */
+    uint64_t generation; /* of the seed's regions */
     struct inventory inventory;
     struct census_node *nodes; /* in the order of the inventory's nodes */
     size_t count;
