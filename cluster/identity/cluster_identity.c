@@ -50,12 +50,15 @@ static bool knows_me(const struct cluster *c, const struct identity_note *note)
     return note->addressee == identity_note_addressee(c->myself->id);
 }
 
+static bool has_same_shard(const struct node *n, const struct identity_note *note)
+{
+    return note->shard_id != NULL && strcmp(note->shard_id, n->shard_id) == 0;
+}
+
 /* Invariant 2. A node that has been reset may still have slots in this node's map, but it has a new shard ID and knows no former peer. */
 static bool shares_slots(const struct cluster *c, const struct node *n, const struct identity_note *note)
 {
-    if (!knows_me(c, note) || note->shard_id == NULL)
-        return false;
-    return node_is_voter(n->master != NULL ? n->master : n) && strcmp(note->shard_id, n->shard_id) == 0;
+    return knows_me(c, note) && node_is_voter(n->master != NULL ? n->master : n) && has_same_shard(n, note);
 }
 
 /* A master counts as failing at once, because clients that are sent there would write into the other cluster. */
@@ -106,8 +109,10 @@ static bool has_claims(const struct codec_header *h)
 }
 
 /* Invariant 4. A node that joins this cluster takes its identity as soon as it knows one member. */
-static bool may_be_founding_another(const struct cluster *c, const struct identity_note *note)
+static bool may_be_founding_another(const struct cluster *c, const struct node *n, const struct identity_note *note)
 {
+    if (node_is_voter(n) && has_same_shard(n, note)) /* it has not been reset, but has forgotten its last peer */
+        return false;
     return note->run != 0 && note->cluster == 0 && !knows_me(c, note) && c->identity->cluster != 0 &&
            !identity_has_bug(c, IDENTITY_BUG_CLUSTERS_MERGE);
 }
@@ -119,7 +124,7 @@ enum trust cluster_identity_trust(struct cluster *c, const struct link *l, struc
 
     if (cluster_is_group(c) || cluster_features(c) == 0)
         return TRUST_ALL;
-    if (may_be_founding_another(c, note)) {
+    if (may_be_founding_another(c, sender, note)) {
         sender->identity.cluster = PEER_CLUSTER_UNKNOWN;
         return slots_are_none(h->slots) || node_is(sender, NODE_HANDSHAKE) ? TRUST_NO_GOSSIP : TRUST_NOTHING;
     }
