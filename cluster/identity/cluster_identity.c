@@ -124,7 +124,7 @@ enum trust cluster_identity_trust(struct cluster *c, const struct link *l, struc
 
     if (cluster_is_group(c) || cluster_features(c) == 0)
         return TRUST_ALL;
-    if (may_be_founding_another(c, sender, note)) {
+    if (region_generations_match(h->generation, c->generation) && may_be_founding_another(c, sender, note)) {
         sender->identity.cluster = PEER_CLUSTER_UNKNOWN;
         return slots_are_none(h->slots) || node_is(sender, NODE_HANDSHAKE) ? TRUST_NO_GOSSIP : TRUST_NOTHING;
     }
