@@ -101,12 +101,21 @@ static bool looks_foreign(const struct cluster *c, const struct codec_header *h,
     return company == GOSSIP_STRANGERS || ((h->features & CODEC_FEATURE_IDENTITY) == 0 && cluster_identity_get(c) != 0 && c->ok);
 }
 
+/* A promoted region that still lists this node may have drawn an identity of its own while the regions were apart. */
+static bool is_of_promoted_region(const struct cluster *c, const struct codec_header *h, const struct identity_note *note)
+{
+    return h->generation > 1 && note->addressee == identity_note_addressee(c->myself->id) &&
+           (node_is_standby(c->myself) || (c->generation != 0 && c->generation < h->generation));
+}
+
 /* Rule 15. Gossip would introduce the other masters, whose epochs may be greater than the sender's. */
 static bool refuses_other_cluster(struct cluster *c, const struct codec_header *h, const struct identity_note *note, struct slice message)
 {
     const bool can_compare = note->cluster != 0 && cluster_identity_get(c) != 0;
 
-    if (node_find(c, h->sender) != NULL || !(can_compare ? cluster_identity_conflicts(c, note) : looks_foreign(c, h, message)))
+    if (node_find(c, h->sender) != NULL || is_of_promoted_region(c, h, note))
+        return false;
+    if (!(can_compare ? cluster_identity_conflicts(c, note) : looks_foreign(c, h, message)))
         return false;
     action_log(c, LOG_WARNING,
                "Refusing to meet the unknown node %s with port %u, because it belongs to another cluster with the same slots", h->sender,

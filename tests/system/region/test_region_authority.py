@@ -385,6 +385,11 @@ def emptied_without_secret() -> None:
 
 @test("the old region becomes the standby of nodes that have replaced the promoted ones in its absence")
 def replaced() -> None:
+    for identity in "", " clusterIdentity 7":  # the old region ran an earlier version, and may have drawn its own identity since
+        follows_replacement(identity)
+
+
+def follows_replacement(identity: str) -> None:
     with RegionCluster(shards=1) as r:
         wait_until(lambda: r.west[0].info("repair")["cluster_identity"] != "0", 60, "the cluster has an identity")
         promote_west(r)
@@ -394,8 +399,8 @@ def replaced() -> None:
         r.kill([promoted])
         larger.restart(kill=True)
         true("region=east" in larger.info("standby")["standby_node0"], "the new node can name the absent region")
-        saved = Path(r.east[0].folder, "nodes.conf")  # as if it had run an earlier version
-        saved.write_text(re.sub(r" clusterIdentity \d+", "", saved.read_text()))
+        saved = Path(r.east[0].folder, "nodes.conf")
+        saved.write_text(re.sub(r" clusterIdentity \d+", identity, saved.read_text()))
         r.start(r.east)
         r.wait_caught_up()
         wait_until(lambda: gone not in ask(r.east[0], "CLUSTER", "NODES"), 60, "the old region forgets the replaced node")
