@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 
 from harness import dump
 from harness.cluster import Cluster, take_all_slots
+from harness.compacting import file_bytes
 from harness.library import shared_library
 from harness.powercut import PoweredServer
 from harness.replicas import follow, wait_caught_up, wait_linked
@@ -438,14 +439,7 @@ def _() -> None:
     with Server(**DEBUG) as server, server.connect() as c:
         c.pipeline([["SET", i, rng.randbytes(4000)] for i in range(3000)])
         c.must("DEBUG", "DRAIN")
-
-        def stored() -> int:
-            size = 0
-            for path in pathlib.Path(server.folder, "store").glob("*.sst"):
-                with contextlib.suppress(FileNotFoundError):    # the store deletes files meanwhile
-                    size += path.stat().st_size
-            return size
-        true(stored() > 10 << 20, "the values are in the store")
+        true(file_bytes(server) > 10 << 20, "the values are in the store")
         equal(transaction(c, ["FLUSHDB"], ["SET", "new", 1], ["DBSIZE"]), [b"OK", b"OK", 1])
-        wait_until(lambda: stored() < 1 << 20, 60, "the files of the flushed database are gone")
+        wait_until(lambda: file_bytes(server) < 1 << 20, 60, "the files of the flushed database are gone")
         equal(c.must("KEYS", "*"), [b"new"])
