@@ -489,8 +489,8 @@ static void mutate(struct rng *rng, struct slice text, struct buf *out)
 START_TEST(note__with_random_damage_is_refused_or_written_again_with_the_same_meaning)
 {
     enum { HEAD = 8 };
-    const struct identity_note valid = {
-        1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12, {13, 14}, {0}, NULL, 0};
+    const struct identity_note valid = {1, IDENTITY_CHECKED, IDENTITY_OUTDATED, {2, 3, 4}, 5, {6, 7, 8}, 9, 10, 11, 12, {13, 14}, {0}, NULL,
+                                        0};
     struct buf first = {0}, bytes = {0};
     struct rng rng;
 
