@@ -5,6 +5,7 @@ room(cluster_admin
         census.c
         census_inventory.c
         census_regions.c
+        census_report.c
         census_seed.c
         directive.c
         info_text.c
