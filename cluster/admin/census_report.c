@@ -37,6 +37,20 @@ static void prepare(const struct census *c, const struct census_options *o, cons
         NET_CALL_ADD(call, "CLUSTER", "NODES");
 }
 
+static struct slice reported_id(const struct net_call *call)
+{
+    return census_bulk(call, ASK_ID).size > 0 ? census_bulk(call, ASK_ID) : info_text_field(census_bulk(call, ASK_INFO), "node_id");
+}
+
+/* `t` is the node's own list. */
+static bool knows_only_strangers(const struct census *c, const struct census_node *n, const struct node_table *t)
+{
+    for (const struct census_node *other = c->nodes; other < c->nodes + c->count; other++)
+        if (other != n && other->is_member && node_table_find(t, other->row.id) != NULL)
+            return false;
+    return t->count > 1;
+}
+
 static void read_own_row(const struct census *c, struct census_node *n, struct slice nodes)
 {
     struct node_table *t = xcalloc(1, sizeof *t);
@@ -44,9 +58,7 @@ static void read_own_row(const struct census *c, struct census_node *n, struct s
     if (node_table_read_nodes(t, nodes) == OK && node_table_myself(t) != NULL)
         n->row = *node_table_myself(t);
     n->row.is_myself = false;
-    n->knows_only_strangers = t->count > 1;
-    for (size_t i = 0; i < c->count && n->knows_only_strangers; i++)
-        n->knows_only_strangers = !c->nodes[i].is_member || node_table_find(t, c->nodes[i].row.id) == NULL;
+    n->knows_only_strangers = knows_only_strangers(c, n, t);
     node_table_fini(t);
     free(t);
 }
@@ -88,43 +100,93 @@ static void note_other_cluster(struct census_node *n)
     n->is_in_other_cluster = true;
 }
 
-static void read_report(const struct census *c, const struct census_options *o, struct census_node *n, struct net_call *call)
+/* Rule 5. The node may merely have been reset, be joining, or belong to the other region, so its list of nodes decides. */
+static bool identity_is_in_doubt(const struct census *c, const struct census_node *n, struct slice info)
 {
-    const struct slice info = census_bulk(call, ASK_INFO);
-    const struct slice id = census_bulk(call, ASK_ID).size > 0 ? census_bulk(call, ASK_ID) : info_text_field(info, "node_id");
+    return n->is_member && !n->row.is_myself && c->identity != 0 && info_text_field(info, "cluster_identity").data != NULL &&
+           info_text_number(info, "cluster_identity") != c->identity;
+}
+
+static enum err ask_for_list(const struct admin *a, const struct census_options *o, const struct census_node *n, struct slice info,
+                             struct node_table *t)
+{
+    struct net_call call = {.to = n->endpoint, .timeout_ms = census_timeout(o)};
+    enum err e;
+
+    if (o->restricted)
+        NET_CALL_ADD(&call, "CLUSTER", "SHARDS");
+    else if (census_doubts_promotion(info))
+        NET_CALL_ADD(&call, "CLUSTER", "REGION", "NODES");
+    else
+        NET_CALL_ADD(&call, "CLUSTER", "NODES");
+    a->call(a->context, &call, 1);
+    e = net_call_result(&call);
+    if (e == OK)
+        e = o->restricted ? node_table_read_shards(t, net_call_reply(&call, 0), a->tls) : node_table_read_nodes(t, census_bulk(&call, 0));
+    net_call_fini(&call);
+    return e;
+}
+
+/* Rule 5. Without its list, the node counts as silent, because a job might otherwise reset a node of another cluster. */
+static enum err inspect_list(const struct admin *a, const struct census_options *o, const struct census *c, struct census_node *n,
+                             struct slice info)
+{
+    struct node_table *t = xcalloc(1, sizeof *t);
+    const enum err e = ask_for_list(a, o, n, info, t);
+
+    if (e != OK) {
+        snprintf(n->problem, sizeof n->problem, "it may have joined another cluster, and does not list its nodes: %.100s", err_text());
+    } else if (knows_only_strangers(c, n, t)) {
+        note_other_cluster(n);
+        n->row.has_lost_address = true; /* it still answers on the bus, so it may never be marked as failed */
+    }
+    node_table_fini(t);
+    free(t);
+    return e == ERR_CLOSED ? e : OK;
+}
+
+/* Rules 2 to 5. Sets n->problem if the reply is missing, or does not come from the node that the seed means. */
+static void find_problem(const struct census *c, const struct census_options *o, struct census_node *n, const struct net_call *call)
+{
+    const struct slice info = census_bulk(call, ASK_INFO), id = reported_id(call);
     struct net_endpoint twin;
 
     if (info.size == 0) {
-        info_text_copy(n->problem, sizeof n->problem, slice_str(call->error != OK ? call->problem : answer_text(net_call_reply(call, 0))));
-        return;
-    }
-    if (n->row.id[0] != '\0' && id.size > 0 && !slice_equal(id, slice_str(n->row.id))) {
+        const char *why = call->error != OK ? call->problem : answer_text(net_call_reply(call, 0));
+
+        info_text_copy(n->problem, sizeof n->problem, slice_str(why[0] != '\0' ? why : "its reply is empty"));
+    } else if (n->row.id[0] != '\0' && id.size > 0 && !slice_equal(id, slice_str(n->row.id))) {
         snprintf(n->problem, sizeof n->problem, "another node answers at its address");
         n->row.has_lost_address = true;
-        return;
-    }
-    if (n->is_member && c->kind == CENSUS_CLUSTER && info_text_is(info, "cluster_enabled", "0")) {
+    } else if (n->is_member && c->kind == CENSUS_CLUSTER && info_text_is(info, "cluster_enabled", "0")) {
         snprintf(n->problem, sizeof n->problem, "a server without cluster-enabled answers at its address");
-        return;
-    }
-    if (info_text_is(info, "region_rehearsal", "1") != c->is_rehearsal && !o->crosses_rehearsal) {
+    } else if (info_text_is(info, "region_rehearsal", "1") != c->is_rehearsal && !o->crosses_rehearsal) {
         snprintf(n->problem, sizeof n->problem, "%s", c->is_rehearsal ? "it is not part of the rehearsal" : "it is in a rehearsal");
-        return;
-    }
-    if (n->is_member && has_other_identity(c, n, info)) {
+    } else if (n->is_member && has_other_identity(c, n, info)) {
         note_other_cluster(n);
-        return;
-    }
-    if (n->is_member && find_twin(c, census_bulk(call, ASK_NODES), &twin)) {
+    } else if (n->is_member && find_twin(c, census_bulk(call, ASK_NODES), &twin)) {
         n->is_in_other_cluster = true;
         snprintf(n->problem, sizeof n->problem, "it belongs to another cluster with the same node IDs, which includes %.100s:%u", twin.host,
                  twin.port);
-        return;
     }
+}
+
+static enum err read_report(const struct admin *a, const struct census_options *o, const struct census *c, struct census_node *n,
+                            struct net_call *call)
+{
+    const struct slice info = census_bulk(call, ASK_INFO);
+
+    if (call->error == ERR_CLOSED)
+        return net_call_result(call);
+    find_problem(c, o, n, call);
+    if (n->problem[0] == '\0' && identity_is_in_doubt(c, n, info))
+        TRY(inspect_list(a, o, c, n, info));
+    if (n->problem[0] != '\0')
+        return OK;
     if (!n->is_member)
         read_own_row(c, n, census_bulk(call, ASK_NODES));
     if (n->row.id[0] == '\0')
-        (void)node_table_read_id(id, n->row.id);
+        (void)node_table_read_id(reported_id(call), n->row.id);
     n->answered = true;
     n->latency_us = call->elapsed_us;
     memcpy(n->ip, call->ip, sizeof n->ip);
@@ -134,29 +196,7 @@ static void read_report(const struct census *c, const struct census_options *o, 
         n->migrations = call->replies.items[ASK_MIGRATIONS];
         call->replies.items[ASK_MIGRATIONS] = (struct answer){.kind = ANSWER_NULL};
     }
-}
-
-/* Rule 5, if the identity does not decide it. A node that knows no node may merely have been reset, or have forgotten the seed. */
-static bool has_left_for_another(const struct admin *a, const struct census *c, const struct census_node *n, const struct net_call *call)
-{
-    const struct slice info = census_bulk(call, ASK_INFO);
-    struct node_table *t;
-    struct answer nodes;
-    bool has_left;
-
-    if (!n->is_member || n->row.is_myself || c->identity == 0 || info_text_field(info, "cluster_identity").data == NULL ||
-        info_text_number(info, "cluster_identity") == c->identity || has_other_identity(c, n, info) ||
-        ADMIN_ASK(a, &n->endpoint, &nodes, "CLUSTER", "NODES") != OK)
-        return false;
-    t = xcalloc(1, sizeof *t);
-    has_left = node_table_read_nodes(t, buf_slice(&nodes.text)) == OK && node_table_myself(t) != NULL &&
-               strcmp(node_table_myself(t)->id, n->row.id) == 0 && t->count > 1;
-    for (const struct census_node *other = c->nodes; other < c->nodes + c->count && has_left; other++)
-        has_left = other == n || !other->is_member || node_table_find(t, other->row.id) == NULL;
-    node_table_fini(t);
-    free(t);
-    answer_free(&nodes);
-    return has_left;
+    return OK;
 }
 
 static const char *why_not_asked(const struct census_options *o, const struct census_node *n)
@@ -185,14 +225,8 @@ enum err census_ask_all(const struct admin *a, const struct census_options *o, s
             snprintf(c->nodes[i].problem, sizeof c->nodes[i].problem, "%s", why);
             continue;
         }
-        if (next->error == ERR_CLOSED)
-            e = net_call_result(next);
-        if (has_left_for_another(a, c, &c->nodes[i], next)) {
-            note_other_cluster(&c->nodes[i]);
-            c->nodes[i].row.has_lost_address = true; /* it still answers on the bus, so it may never be marked as failed */
-        } else {
-            read_report(c, o, &c->nodes[i], next);
-        }
+        if (e == OK)
+            e = read_report(a, o, c, &c->nodes[i], next);
         net_call_fini(next++);
     }
     free(calls);
