@@ -138,6 +138,27 @@ static enum err check_report(const struct census *c, size_t index, bool all_answ
     return OK;
 }
 
+/* Until then, an empty node could connect a new cluster to another one. Redis, older versions and a lone master draw no identity. */
+static enum err check_identity(const struct census *c)
+{
+    const struct census_node *lacking = NULL;
+    size_t members = 0, slots = 0;
+
+    for (const struct census_node *n = c->nodes; n < c->nodes + c->count; n++) {
+        if (!n->is_member || n->row.is_standby)
+            continue;
+        if (!takes_part(c, n) || info_text_field(census_info(n), "cluster_identity").data == NULL)
+            return OK;
+        members++;
+        slots += n->row.slot_count;
+        if (info_text_is(census_info(n), "cluster_identity", "0"))
+            lacking = n;
+    }
+    if (c->kind != CENSUS_CLUSTER || lacking == NULL || members == 1 || slots < SLOTS)
+        return OK;
+    return err_set(ERR_AGAIN, "%s has no cluster identity yet", ADDRESS_OF(lacking));
+}
+
 static enum err check_view(const struct census *c, const struct net_call *call, struct node_table *view)
 {
     TRY(operation_read_view(call, view));
@@ -190,5 +211,5 @@ enum err perform_check_settled(const struct admin *a, const struct census *c)
             TRY(check_report(c, i, all_answer));
     for (size_t first = 0; first < c->count && c->kind == CENSUS_CLUSTER; first += VIEWS_AT_ONCE)
         TRY(check_views(a, c, first));
-    return OK;
+    return check_identity(c);
 }

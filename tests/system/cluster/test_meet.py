@@ -235,7 +235,7 @@ def _() -> None:
         equal(len(redis.table(master)), 1)
 
 
-@test("remove leaves alone a node that was reset and has joined a cluster without an identity")
+@test("remove leaves alone a node that was reset and has joined a cluster without an identity, even if it hides its nodes")
 def _() -> None:
     with Cluster(3) as former, Cluster(1, create=False) as present:
         member, node = former.nodes[0], add_replica(former, former.nodes[0])
@@ -244,8 +244,20 @@ def _() -> None:
         must(node, "CLUSTER", "RESET", "SOFT")
         meet(node, present.nodes[0])
         wait_until(lambda: present.id_of(present.nodes[0]) in former.table(node), 30, "it has joined")
+        must(node, "ACL", "SETUSER", "default", "-cluster|nodes")
+        tool("remove", member.address, node_id, "--timeout", 1, status=1)
+        true("may have joined another cluster" in (text := tool("check", member.address, status=1)), text)
+        must(node, "ACL", "SETUSER", "default", "+cluster|nodes")
         tool("remove", member.address, node_id)
         equal([node_id in former.table(member), former.id_of(node), len(former.table(node))], [False, node_id, 2])
+
+
+@test("a cluster has its identity when cairn-cluster create ends")
+def _() -> None:
+    with Cluster(3, create=False) as cluster:
+        tool("create", *[node.address for node in cluster.nodes], "--copies", 1, "--force")
+        identities = {node.info("repair")["cluster_identity"] for node in cluster.nodes}
+        true(len(identities) == 1 and "0" not in identities, str(identities))
 
 
 @test("two clusters can be merged after each has given up the other's slots")

@@ -24,7 +24,6 @@ def shard(copies: int, synchronous: bool, **options: Any) -> Iterator[list[Serve
         nodes = [stack.enter_context(Server(cluster=True, **options)) for _ in range(copies)]
         tool("create", *[node.address for node in nodes], "--shards", 1, "--copies", copies, "--force")
         nodes.sort(key=lambda node: field(node, "role"))
-        wait_until(lambda: copies == 1 or all(node.info("repair")["cluster_identity"] != "0" for node in nodes), 30, "it has an identity")
         if synchronous and "cluster_replica_no_failover" not in options:
             wait_in_sync(*nodes)
         yield nodes
