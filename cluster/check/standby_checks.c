@@ -37,6 +37,17 @@ static struct copies copies_of(const struct inspection *in, const struct inspect
 
 /* ---- Now ---- */
 
+static bool is_newer_than_seed(const struct inspection *in, const struct inspected *n)
+{
+    return info_text_number(n->info, "region_generation") > info_text_number(in->nodes[in->census->seed].info, "region_generation");
+}
+
+/* Any node of the older region can say so. Its master may be down, or may not have been elected yet. */
+static bool awaits_list(const struct inspected *n)
+{
+    return info_text_is(n->info, "group_standby_unlisted", "1") && info_text_is(n->info, "group_state", "waiting");
+}
+
 static void report_rival(struct inspection *in, const struct inspected *n)
 {
     static const struct advice both = {
@@ -46,12 +57,11 @@ static void report_rival(struct inspection *in, const struct inspected *n)
     static const struct advice waits = {FINDING_CRITICAL,
                                         "To follow the promoted region, name the waiting nodes in `cairn-cluster add`. If the promotion "
                                         "was a test, stop the promoted nodes, and run `cairn-cluster remove --region`."};
-    const struct inspected *seed = &in->nodes[in->census->seed];
-    const bool is_newer = info_text_number(n->info, "region_generation") > info_text_number(seed->info, "region_generation");
-    const struct inspected *older = is_newer ? seed : n;
+    const bool is_newer = is_newer_than_seed(in, n);
+    const struct inspected *older = is_newer ? &in->nodes[in->census->seed] : n;
     const char *region = is_newer ? in->census->active_region : n->seen->row.region;
 
-    if (info_text_is(older->info, "group_standby_unlisted", "1") && info_text_is(older->info, "group_state", "waiting"))
+    if (awaits_list(older))
         inspection_report(in, older, waits, "The region %s has stopped serving, because its unlisted standby has been promoted.", region);
     else if (!census_doubts_promotion(older->info)) /* check_membership reports that */
         inspection_report(in, n, both,
@@ -82,7 +92,7 @@ void check_standby_nodes(struct inspection *in)
             continue;
         if (!n->seen->answered)
             inspection_report(in, n, silent, "The standby node does not answer: %s", n->seen->problem);
-        else if (census_node_is_rival(n->seen))
+        else if (census_node_is_rival(n->seen) || (awaits_list(n) && !is_newer_than_seed(in, n)))
             report_rival(in, n);
         else if (row->is_failed)
             inspection_report(in, n, cut, "The standby node is running, but %s does not reach it.",

@@ -450,7 +450,7 @@ def files_without_regions() -> None:
         for node in r.east:
             wait_for_log(node, "The standby has been promoted, but its nodes are missing")
             true("OK" not in str(ask(node, "SET", "key", "split")), f"{node.address} refuses writes")
-        true("east has stopped serving" in r.west[0].tool("check", r.west[0].address).stdout, "check names the cause")
+        true("east has stopped serving" in (findings := r.west[0].tool("check", r.west[0].address).stdout), findings)
         tool("add", r.west[0].address, *[node.address for node in r.east])
         r.wait_caught_up()
         r.switchover()

@@ -119,6 +119,7 @@ static const struct {
     {"xy-", {"sync_state:on", "sync_min_copies:2", "the loss of one copy"}},
     {"xy", {"region_generation:1", "region_role:active\r\nregion_generation:2", "Both regions are active. The region east is the older"}},
     {"xy", {"region_generation:3", "region_role:active\r\nregion_generation:2", "Both regions are active. The region west is the older"}},
+    {"xy", {"region_generation:2", "group_standby_unlisted:1\r\ngroup_state:waiting", "The region west has stopped serving"}},
 };
 
 START_TEST(findings__tell_whether_a_standby_region_could_take_over)
