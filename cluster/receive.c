@@ -111,7 +111,7 @@ static void apply_update(struct cluster *c, const struct codec_update *u)
 /* Any node answers a stranger. One that has forgotten this master would not tell it of its successor, so that answer is no lease (L1). */
 static bool renews_lease(const struct cluster *c, const struct identity_note *note)
 {
-    return !node_is_voter(c->myself) || note->run == 0 || note->addressee == identity_note_addressee(c->myself->id);
+    return !node_is_voter(c->myself) || note->run == 0 || identity_knows_me(c, note);
 }
 
 static void apply_pong(struct cluster *c, struct incoming *in)

@@ -12,8 +12,13 @@ unsigned gossip_write(struct cluster *c, struct buf *b);
 /* Applies the gossip section of a PING, PONG or MEET of a known sender. It adds nodes only if may_introduce is true. */
 void gossip_read(struct cluster *c, struct node *sender, const struct codec_header *h, struct slice message, bool may_introduce);
 
-/* Whom a message names: a peer of this node, otherwise a working one that is not, otherwise nobody that counts. */
-enum gossip_company { GOSSIP_MEMBERS, GOSSIP_STRANGERS, GOSSIP_NOBODY };
+/* Which nodes the gossip section of a message names, apart from this node. */
+enum gossip_company {
+    GOSSIP_MEMBERS,   /* at least one that this node knows */
+    GOSSIP_STRANGERS, /* only unknown ones, and at least one of them works */
+    GOSSIP_NOBODY,    /* none, or only unknown ones that have failed */
+};
+
 enum gossip_company gossip_company_of(const struct cluster *c, const struct codec_header *h, struct slice message);
 
 /* Whether a peer that answers this node at one address also answers the sender of this message at another. */

@@ -221,8 +221,7 @@ static void admit(struct cluster *c, struct node *n, const struct identity_note 
 
 bool admission_is_about_me(const struct cluster *c, const struct identity_note *note)
 {
-    return note->addressee == identity_note_addressee(c->myself->id) &&
-           (note->verdict == IDENTITY_ADMITTED || note->verdict == IDENTITY_OUTDATED);
+    return identity_knows_me(c, note) && (note->verdict == IDENTITY_ADMITTED || note->verdict == IDENTITY_OUTDATED);
 }
 
 /* Returns whether the peer has refused this process. Closing the link makes the next tick ask again. */
@@ -248,7 +247,7 @@ bool admission_takes_message(struct cluster *c, struct link *l, struct node *sen
         l->identity.run = note->run;
     if (note->run != 0 && l == sender->out)
         sender->identity.dialled = note->run;
-    if (note->addressee == identity_note_addressee(c->myself->id))
+    if (identity_knows_me(c, note))
         l->identity.remembered_version = note->remembered.version;
     if (l->identity.is_capable) /* even if it is refused now, the next link to it begins with a note */
         sender->features |= CODEC_FEATURE_IDENTITY;

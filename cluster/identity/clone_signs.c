@@ -12,12 +12,12 @@
 
 static bool knows_later_state(const struct cluster *c, const struct identity_note *note)
 {
-    return note->addressee == identity_note_addressee(c->myself->id) && self_check_is_contradicted(c, note);
+    return identity_knows_me(c, note) && self_check_is_contradicted(c, note);
 }
 
 bool clone_signs_knows_my_clone(const struct cluster *c, const struct identity_note *note)
 {
-    return note->addressee == identity_note_addressee(c->myself->id) && version_leaps_is_foreign(c, note->remembered.version) &&
+    return identity_knows_me(c, note) && version_leaps_is_foreign(c, note->remembered.version) &&
            !identity_has_bug(c, IDENTITY_BUG_OWN_STARTS_IGNORED);
 }
 

@@ -45,11 +45,6 @@ bool cluster_identity_conflicts(const struct cluster *c, const struct identity_n
     return differs(c, cluster_identity_get(c), note);
 }
 
-static bool knows_me(const struct cluster *c, const struct identity_note *note)
-{
-    return note->addressee == identity_note_addressee(c->myself->id);
-}
-
 static bool has_same_shard(const struct node *n, const struct identity_note *note)
 {
     return note->shard_id != NULL && strcmp(note->shard_id, n->shard_id) == 0;
@@ -58,7 +53,7 @@ static bool has_same_shard(const struct node *n, const struct identity_note *not
 /* Invariant 2. A node that has been reset may still have slots in this node's map, but it has a new shard ID and knows no former peer. */
 static bool shares_slots(const struct cluster *c, const struct node *n, const struct identity_note *note)
 {
-    return knows_me(c, note) && node_is_voter(n->master != NULL ? n->master : n) && has_same_shard(n, note);
+    return identity_knows_me(c, note) && node_is_voter(n->master != NULL ? n->master : n) && has_same_shard(n, note);
 }
 
 /* A master counts as failing at once, because clients that are sent there would write into the other cluster. */
@@ -113,7 +108,7 @@ static bool may_be_founding_another(const struct cluster *c, const struct node *
 {
     if (node_is_voter(n) && has_same_shard(n, note)) /* it has not been reset, but has forgotten its last peer */
         return false;
-    return note->run != 0 && note->cluster == 0 && !knows_me(c, note) && c->identity->cluster != 0 &&
+    return note->run != 0 && note->cluster == 0 && !identity_knows_me(c, note) && c->identity->cluster != 0 &&
            !identity_has_bug(c, IDENTITY_BUG_CLUSTERS_MERGE);
 }
 

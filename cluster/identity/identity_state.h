@@ -109,6 +109,12 @@ static inline bool identity_may_have_moved(const struct cluster *c)
     return node_is_standby(c->myself) && !c->identity->has_met_active_region && c->identity->probe.link != CLUSTER_LINK_NONE;
 }
 
+/* Whether the sender of the note has this node in its table. */
+static inline bool identity_knows_me(const struct cluster *c, const struct identity_note *note)
+{
+    return note->addressee == identity_note_addressee(c->myself->id);
+}
+
 /* Whether n, which may be NULL, has admitted this process. */
 static inline bool identity_has_admitted(const struct cluster *c, const struct node *n)
 {

@@ -104,7 +104,7 @@ static bool looks_foreign(const struct cluster *c, const struct codec_header *h,
 /* A promoted region that still lists this node may have drawn an identity of its own while the regions were apart. */
 static bool is_of_promoted_region(const struct cluster *c, const struct codec_header *h, const struct identity_note *note)
 {
-    return h->generation > 1 && note->addressee == identity_note_addressee(c->myself->id) &&
+    return h->generation > 1 && identity_knows_me(c, note) &&
            (node_is_standby(c->myself) || (c->generation != 0 && c->generation < h->generation));
 }
 

@@ -83,11 +83,9 @@ void witness_recovery_on_record(struct cluster *c, const struct codec_sync *answ
 
 void witness_recovery_on_answer(struct cluster *c, struct node *peer, const struct codec_header *h, const struct identity_note *note)
 {
-    const bool knows_me = note->addressee == identity_note_addressee(c->myself->id);
-
     if (!c->identity->is_recovering || peer->identity.has_sent_records || !region_generations_match(h->generation, c->generation))
         return;
-    peer->identity.has_sent_records = !knows_me || (note->flags & IDENTITY_SENT_RECORDS) != 0;
+    peer->identity.has_sent_records = !identity_knows_me(c, note) || (note->flags & IDENTITY_SENT_RECORDS) != 0;
     if (h->current_epoch > c->current_epoch) { /* this node may have voted in that epoch */
         epoch_see(c, h->current_epoch);
         c->failover->last_vote_epoch = h->current_epoch;

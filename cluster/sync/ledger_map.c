@@ -168,7 +168,6 @@ static bool claim_taken(struct cluster *c)
 
 static void apply_rules(struct cluster *c, enum cluster_event_type cause)
 {
-    static const uint8_t none[SLOT_BYTES];
     struct ledger_state *st = c->sync->ledger;
 
     for (unsigned s = 0; s < SLOTS; s++) {
@@ -186,7 +185,7 @@ static void apply_rules(struct cluster *c, enum cluster_event_type cause)
         if (st->ledger.slots[s] == LEDGER_TAKEN)
             slots_set_importing(c, slot, NULL);
     }
-    c->any_lost = memcmp(c->lost, none, sizeof none) != 0;
+    c->any_lost = !slots_are_none(c->lost);
     st->look = claim_taken(c);
     memcpy(st->owned, c->myself->slots, sizeof st->owned);
 }
