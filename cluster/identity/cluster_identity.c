@@ -6,6 +6,7 @@
  * (2) Nodes that share slots never split. If they have drawn two identities, as both sides of a partition can, the lower one prevails.
  * (3) Only a PING, PONG or MEET has a note, and the first one to a new peer has none. So the last note of a node decides for these too.
  * (4) A node that has been reset may be founding another cluster, which has no identity yet. Its slots and its gossip do not count here.
+ * (5) Regions that were apart may each have drawn an identity. The nodes that give way drop theirs, and take that of the new generation.
  */
 #include "cluster/identity/cluster_identity.h"
 
@@ -90,8 +91,10 @@ bool cluster_identity_takes_message(struct cluster *c, struct link *l, struct no
     return true;
 }
 
-static bool prevails(const struct cluster *c, const struct node *sender, const struct identity_note *note)
+static bool prevails(const struct cluster *c, const struct node *sender, const struct codec_header *h, const struct identity_note *note)
 {
+    if (h->generation < c->generation && !region_generations_match(h->generation, c->generation)) /* invariant 5 */
+        return false;
     if (c->identity->cluster == 0 || !has_peer(c))
         return true;
     return node_is_voter(sender) && shares_slots(c, sender, note) && (!node_is_voter(c->myself) || note->cluster < c->identity->cluster);
@@ -125,7 +128,7 @@ enum trust cluster_identity_trust(struct cluster *c, const struct link *l, struc
     }
     if (shows_cluster)
         sender->identity.cluster = PEER_CLUSTER_SAME;
-    if (note->cluster != 0 && prevails(c, sender, note))
+    if (note->cluster != 0 && prevails(c, sender, h, note))
         set_identity(c, note->cluster);
     if (sender->identity.cluster == PEER_CLUSTER_OTHER || (sender->identity.cluster == PEER_CLUSTER_UNKNOWN && has_claims(h)))
         return TRUST_NOTHING;

@@ -32,7 +32,7 @@ enum trust cluster_identity_trust(struct cluster *c, const struct link *l, struc
 /* Draws the identity of a new cluster, and gives it up when only this node is left and lacks slots. */
 void cluster_identity_tick(struct cluster *c);
 
-/* For CLUSTER RESET. */
+/* For CLUSTER RESET, and for a node whose region gives way to a later generation. */
 void cluster_identity_forget(struct cluster *c);
 
 /* An operator has freed slots, perhaps to merge two clusters. This node has no identity until all slots have owners again. */

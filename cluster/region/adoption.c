@@ -21,7 +21,7 @@
 #include "cluster/failover/state.h"
 #include "cluster/failover/stepdown.h"
 #include "cluster/group/contact.h"
-#include "cluster/identity/identity_state.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/model/action.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/epoch.h"
@@ -205,6 +205,8 @@ static void enter_generation(struct cluster *c, struct activation *a, msec_t com
     epoch_see(c, a->epoch + a->shard_count);
     place_unnamed_nodes(c, a);
     replace_activation(c, a, committed_at);
+    if (takes_roles && node_is_standby(c->myself))
+        cluster_identity_forget(c);
     c->region->entered_at = c->now;
     region_on_generation(c); /* a new record may be saved at once, and nodes.conf must not show the attempt as undecided then */
     provisional_on_generation(c, is_vouched);

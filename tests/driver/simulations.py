@@ -142,6 +142,7 @@ RUNS = [
     Run("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
     Run("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
     Run("a node with a hung disk does not vote in an election that is over", "--sync --sick --seed 84281"),
+    Run("all nodes of an old region take the cluster identity of the promoted one", "--regions --seed 53"),
     Run("a node that crashes while it adopts an activation can start again", "--regions --group --seed 28"),
     Run("an old nodes.conf is not believed because its first PING has no identity note", "--sync --clones --seed 97"),
     Run("a replica does not stand against its master by a failure that its nodes.conf still lists", "--sync --clones --seed 566"),

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "../sync/scene.h"
+#include "cluster/identity/cluster_identity.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/ledger_rules.h"
 
@@ -87,6 +88,14 @@ static const char *master_lacks(const struct server *s)
     return NULL;
 }
 
+static bool shares_identity(const struct server *s)
+{
+    for (const struct server *other = s->scene->servers; other < s->scene->servers + s->scene->layout.nodes; other++)
+        if (server_is_up(other) && is_active(other) && cluster_identity_get(server_core(other)) != cluster_identity_get(server_core(s)))
+            return false;
+    return true;
+}
+
 static const char *lacks_calm(const struct server *s)
 {
     const struct cluster *core = server_core(s);
@@ -97,6 +106,8 @@ static const char *lacks_calm(const struct server *s)
             return "it suspects a running node";
     if (lacks_decision(s) != NULL)
         return lacks_decision(s);
+    if (!shares_identity(s))
+        return "an active node has another cluster identity";
     return lacks_generation(s) != NULL ? lacks_generation(s) : lacks_outcome(s);
 }
 

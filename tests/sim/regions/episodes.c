@@ -7,6 +7,7 @@
 
 #include "../sync/admin.h"
 #include "../sync/scene.h"
+#include "cluster/identity/identity_state.h"
 #include "cluster/model/node.h"
 #include "conditions.h"
 #include "standby_clones.h"
@@ -351,6 +352,16 @@ static void raise_old_epochs(struct scene *scene)
     }
 }
 
+/* As if both regions had been upgraded from a version without a cluster identity while they were apart. */
+static void redraw_old_identity(struct scene *scene)
+{
+    const uint64_t generation = scene->regions.audit.newest->number;
+
+    for (struct server *s = scene->servers; s < scene->servers + scene->layout.nodes && !scene->grouping.on; s++)
+        if (regions_of(scene, s->index) != regions_active(scene) && server_is_up(s) && server_core(s)->generation < generation)
+            server_core(s)->identity->cluster = generation;
+}
+
 static void bring_back(struct scene *scene)
 {
     scene->regions.turmoil.lost = 0;
@@ -360,6 +371,7 @@ static void bring_back(struct scene *scene)
         turmoil_end(scene);
     }
     raise_old_epochs(scene);
+    redraw_old_identity(scene);
     scene->regions.turmoil.is_severed = false;
     turmoil_end(scene);
     conditions_await(scene, "the regions have met", 2 * scene->node_timeout_ms + QUIET_MS, conditions_adopted);
