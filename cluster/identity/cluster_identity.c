@@ -60,8 +60,9 @@ static bool shares_slots(const struct cluster *c, const struct node *n, const st
 /* A master counts as failing at once, because clients that are sent there would write into the other cluster. */
 static void mark_foreign(struct cluster *c, struct node *n)
 {
-    action_log(c, LOG_WARNING, "Ignoring node %s at %s:%u, because it has joined another cluster. Remove it from this one", n->id,
-               node_host(c, n), n->port);
+    action_log(c, LOG_WARNING,
+               "Ignoring node %s at %s:%u while its cluster identity differs. If it has joined another cluster, remove it from this one",
+               n->id, node_host(c, n), n->port);
     n->identity.cluster = PEER_CLUSTER_OTHER;
     if (node_is_voter(n))
         n->ping_sent = n->data_received = c->now - c->config.node_timeout_ms;
