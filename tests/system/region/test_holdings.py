@@ -136,7 +136,7 @@ def _() -> None:
         true(has_key(target, LOW), "the former master keeps the slot")
         source.start()      # Its full sync and the other node's rewind need each other.
         check_copies(r)
-        equal([held(source), held(target), counters(target)["rewinds"]], [HALF, HALF, 1], "the holdings, and the rewinds")
+        equal([held(source), held(target), counters(target)["rewinds"]], [HALF, HALF, 1], f"the holdings and rewinds\n{log_of(target)}")
         true("standby_copy_prepared" in log_of(target), "the rewind has switched together with the full sync")
 
 
