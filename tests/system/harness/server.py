@@ -353,10 +353,11 @@ def wait_until(condition, seconds=30.0, what="the condition", step=0.05):
     seconds = max(seconds, PATIENCE)
     end = time.monotonic() + seconds
     while True:
+        is_last = time.monotonic() > end    # a slow look that began before the limit may have missed what came true within it
         value = condition()
         if value:
             return value
-        if time.monotonic() > end:
+        if is_last:
             raise AssertionError(f"{what} did not come true within {seconds} s")
         time.sleep(step)
 
