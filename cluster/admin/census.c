@@ -26,7 +26,8 @@ bool census_node_is_at(const struct census_node *n, const struct net_endpoint *a
 
 bool census_node_has_left(const struct census *c, const struct census_node *n)
 {
-    return n->is_member && n != &c->nodes[c->seed] && info_text_is(census_info(n), "cluster_known_nodes", "1");
+    return n->is_member && n != &c->nodes[c->seed] && info_text_is(census_info(n), "cluster_known_nodes", "1") &&
+           (n->row.slot_count == 0 || info_text_number(census_info(n), "cluster_slots_assigned") == 0);
 }
 
 bool census_migration_is_running(const struct answer *migration)

@@ -75,7 +75,7 @@ bool census_node_is_at(const struct census_node *n, const struct net_endpoint *a
 /* Fails, with the reason, unless the node of a candidate has answered. */
 enum err census_require_answer(const struct census_node *n) WARN_UNUSED;
 
-/* Whether a member has been reset, and the others have yet to forget it. */
+/* Whether a member has been reset, and the others have yet to forget it. A master that is alone with its slots has not. */
 bool census_node_has_left(const struct census *c, const struct census_node *n);
 
 /* Whether the node says that its region is active, or leads a group without regions, although the seed takes it for the standby. */

@@ -125,6 +125,18 @@ static bool has_taken_over(const struct operation *op, const struct node_table *
     return row != NULL && row->is_master && (former == NULL || !former->is_master);
 }
 
+/* A node that has just joined may know only its master. It would win with that one vote, and be alone if its master then leaves. */
+static bool knows_all_masters(const struct operation *op, const struct node_table *view)
+{
+    for (const struct census_node *n = op->census->nodes; n < op->census->nodes + op->census->count; n++) {
+        const struct node_row *row = node_table_find(view, n->row.id);
+
+        if (n->is_member && n->answered && n->row.slot_count > 0 && (row == NULL || row->slot_count == 0))
+            return false;
+    }
+    return true;
+}
+
 static enum err fail_over_group(const struct operation *op)
 {
     struct waiter w = {.admin = op->admin, .patience_ms = OPERATION_GOSSIP_MS};
@@ -148,6 +160,7 @@ enum err operation_fail_over(const struct operation *op)
 {
     if (op->census->kind == CENSUS_GROUP)
         return fail_over_group(op);
+    TRY(operation_await(op, "gets to know all masters", knows_all_masters));
     TRY(operation_send(op, op->node, NET_WORDS("FAILOVER")));
     return operation_await(op, "takes over", has_taken_over);
 }
