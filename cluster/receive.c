@@ -501,6 +501,14 @@ static enum trust trust_in(struct cluster *c, const struct link *l, const struct
     return n != NULL ? cluster_identity_trust(c, l, n, &in->h, &in->identity) : TRUST_NOTHING;
 }
 
+/* A master of the active region that has joined while this standby node was away decides its cluster identity. */
+static void welcome(struct cluster *c, const struct link *l, const struct incoming *in)
+{
+    if (in->h.master[0] == '\0')
+        cluster_identity_follow(c, &in->identity);
+    handshake_with_sender(c, l, &in->h);
+}
+
 void receive(struct cluster *c, link_t link, struct slice bytes)
 {
     struct incoming in = {.link = link, .bytes = bytes};
@@ -559,7 +567,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
             if (in.sender != NULL && in.trust != TRUST_NOTHING)
                 apply_header(c, &in); /* the PONG tells what this message taught us */
             else if (!known && adoption_welcomes(c, &in.h, &in.ext))
-                handshake_with_sender(c, l, &in.h);
+                welcome(c, l, &in);
             if (in.sender != NULL)
                 removal_send(c, l); /* a node that has just started waits for the PONG before it adopts an activation */
             if (in.sender == NULL || in.open.slots == NULL)

@@ -136,6 +136,12 @@ enum trust cluster_identity_trust(struct cluster *c, const struct link *l, struc
     return shows_cluster ? TRUST_ALL : TRUST_NO_GOSSIP;
 }
 
+void cluster_identity_follow(struct cluster *c, const struct identity_note *note)
+{
+    if (note->cluster != 0 && identity_knows_me(c, note))
+        set_identity(c, note->cluster);
+}
+
 /* The working Cairn master with the lowest ID draws it, when it has heard every working peer, because any of them may have one. */
 static bool may_draw_identity(const struct cluster *c)
 {

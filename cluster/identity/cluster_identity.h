@@ -29,6 +29,9 @@ enum trust { TRUST_NOTHING, TRUST_NO_GOSSIP, TRUST_ALL };
 enum trust cluster_identity_trust(struct cluster *c, const struct link *l, struct node *sender, const struct codec_header *h,
                                   const struct identity_note *note);
 
+/* Takes the identity of the note, provided that it has one and that its sender knows this node. */
+void cluster_identity_follow(struct cluster *c, const struct identity_note *note);
+
 /* Draws the identity of a new cluster, and gives it up when only this node is left and lacks slots. */
 void cluster_identity_tick(struct cluster *c);
 

@@ -408,6 +408,21 @@ def follows_replacement(identity: str) -> None:
         equal(ask(r.east[0], "GET", "key"), "west")
 
 
+@test("a standby with another cluster identity follows an active region whose nodes were all replaced in its absence")
+def standby_with_other_identity() -> None:
+    with RegionCluster(shards=1) as r:
+        wait_until(lambda: r.west[0].info("repair")["cluster_identity"] != "0", 60, "the cluster has an identity")
+        r.kill(r.west)
+        old, new = r.east[0], r.new_node("east").start()
+        tool("replace", old.address, old.address, new.address, "--force")
+        r.kill([old])
+        saved = Path(r.west[0].folder, "nodes.conf")  # as if the active region had been downgraded, and had then drawn another one
+        saved.write_text(re.sub(r" clusterIdentity \d+", " clusterIdentity 7", saved.read_text()))
+        r.start(r.west)
+        r.wait_caught_up()
+        equal(r.west[0].info("repair")["cluster_identity"], new.info("repair")["cluster_identity"])
+
+
 @test("add gives a master with an old group-nodes the list of the others, and does not remove the standby", seconds=240)
 def master_with_old_list() -> None:
     with RegionGroup() as r:
