@@ -92,6 +92,13 @@ struct catalog_backup {
 
 enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT, CATALOG_DISCARDED };
 
+/* A region that has become active, and of which the repository has nothing. Only asking the nodes shows it. */
+struct catalog_promotion {
+    char at[MANIFEST_ADDRESS_MAX]; /* the address of one of its masters; "": none is known */
+    msec_t since_ms;               /* it was active by this time; INT64_MAX: not known */
+    bool is_suspected;             /* only the standby is left, and it needs a password, so it may not have been promoted */
+};
+
 struct catalog_owner {
     char id[CATALOG_OWNER_ID_BYTES + 1];
     bool cluster;
@@ -104,6 +111,7 @@ struct catalog_owner {
     size_t first_history;
     size_t overlapping; /* a history that began while its old master lived on, so it was an owner of its own for a time; CATALOG_NONE */
     size_t twin;        /* one of the two is a copy of the other, and the repository does not show which; CATALOG_NONE */
+    struct catalog_promotion unrecorded;
     /* Of CATALOG_SPLIT: */
     size_t from_history;   /* the one that it ran beside */
     lsn_t from_idle_until; /* up to this position, that one has taken no write since the split */

@@ -12,7 +12,7 @@ enum lack {
     LACK_TAKEOVER, /* it ends before the moment, and the next master may not have received the rest */
     LACK_GAP,      /* a part of the log is missing */
     LACK_NO_OWNER, /* the owner of the slot did not archive, or is not known */
-    LACK_HANDOVER, /* the moment is complete, but not the last one: a master that has not archived has gone on from it */
+    LACK_HANDOVER, /* the archive holds the moment, but a master that has not archived here has gone on with its data */
 };
 
 enum { LACK_REASON_MAX = 512 };

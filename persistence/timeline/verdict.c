@@ -391,6 +391,26 @@ static void handovers_check(struct judge *j, const struct catalog_backup *b, con
     }
 }
 
+/* The archive of a region that was cut off may go on, so this can concern a moment that it seems to hold. */
+static void promotion_check(struct judge *j, const struct question *q)
+{
+    const struct catalog_promotion *p = &j->catalog->owners[j->owner].unrecorded;
+
+    if (p->at[0] == '\0' || (!q->is_last && q->until.time_ms <= p->since_ms))
+        return;
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (p->is_suspected)
+            lack_add(j->lacks, slot, LACK_HANDOVER,
+                     "the active region is gone, and the standby node at %s needs a password. If it has been promoted, its later writes "
+                     "are not restored. To find out, name it with -h and -p in \"cairn-snapshot verify\"",
+                     p->at);
+        else
+            lack_add(j->lacks, slot, LACK_HANDOVER,
+                     "the master at %s is running and has not archived here since its region became active, so its writes are not "
+                     "restored. Use that region's repository, or give it a working archive-repository and take a backup",
+                     p->at);
+}
+
 bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
 {
     bool complete[SLOTS];
@@ -400,6 +420,8 @@ bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
     (q->log_only ? find_changes : find_state)(j, q, &out->sources);
     if (q->is_last && out->lacks.first == LACK_NONE)
         handovers_check(j, q->backup, &out->sources);
+    if (out->lacks.first == LACK_NONE)
+        promotion_check(j, q);
     if (out->lacks.first == LACK_NONE)
         return true;
     for (unsigned slot = 0; slot < SLOTS; slot++)

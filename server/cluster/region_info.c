@@ -16,6 +16,8 @@
 #include "server/node/rehearsal.h"
 #include "server/replication/repl.h"
 #include "server/replication/state/repl_holdings.h"
+#include "server/snapshot/slot_record.h"
+#include "server/snapshot/snapshots.h"
 
 /* Whether this node is at one end of the replication of some slots between the regions. */
 static bool has_lag(struct cluster_service *s, const struct region_status *status)
@@ -88,6 +90,15 @@ static void write_standby(struct cluster_service *s, struct region_lag *lag, str
                       held.waiting_slots, held.reason);
 }
 
+static void write_active_since(struct node *n, uint64_t generation, struct buf *out)
+{
+    const struct archive_generation recorded =
+        node_snapshots(n) != NULL ? slot_record_generation(snapshots_slot_record(node_snapshots(n))) : (struct archive_generation){0};
+
+    if (recorded.number != 0 && recorded.number == generation)
+        buf_append_format(out, "region_active_since_ms:%lld\r\n", (long long)recorded.since_ms);
+}
+
 void region_info_write(void *node, struct buf *out)
 {
     struct cluster_service *s = node_bus(node);
@@ -108,6 +119,7 @@ void region_info_write(void *node, struct buf *out)
         return;
     buf_append_format(out, "region_name:%s\r\nregion_role:%s\r\n", status.name, status.generation != 0 ? role : "undecided");
     buf_append_format(out, "region_active:%s\r\nregion_generation:%" PRIu64 "\r\n", status.active, status.generation);
+    write_active_since(node, status.generation, out);
     if (status.adoption != ADOPTION_FINAL)
         buf_append_format(out, "region_adoption:%s\r\n", region_adoption_name(status.adoption));
     if (is_dormant)

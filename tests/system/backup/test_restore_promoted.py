@@ -1,8 +1,11 @@
-"""The active region's archive has stopped, and the tool asks the standby nodes that the newest backup records."""
+"""A promoted region does not archive here, and the tool asks the standby nodes that the newest backup records."""
+from pathlib import Path
+
 from harness.regions import RegionCluster, RegionGroup, Regions
 from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, write
+from harness.restoring import now
 from harness.runner import equal, test, true
-from harness.server import wait_until
+from harness.server import must, wait_until
 from harness.snapshots import Repository, archiving
 
 RUNNING = "is running and has not archived here"
@@ -72,6 +75,41 @@ def _() -> None:
         write(r, "west")
         expect_gap(repository)
         own.run("verify")
+
+
+@test("a promoted region is a gap from its promotion on, although the old region goes on archiving", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1))
+    with r:
+        back_up(r, repository)
+        before = now()
+        wait_archived(r)
+        r.wait_caught_up()
+        lose_active_region(r)
+        write(r, "west")
+        r.east[0].options["cluster_secret"] = "this-cuts-the-old-region-off"
+        Path(r.east[0].folder, "node.conf").unlink()
+        r.start(r.east)
+        r.exchange_roles()
+        write(r, "east")
+        after = now()
+        wait_archived(r)
+        refused(repository, RUNNING, f"--until={after}")
+        expect_gap(repository)
+        equal(keys(repository, f"--until={before}"), "east")
+
+
+@test("a standby that needs a password and has outlived the active region may have been promoted", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1))
+    with r:
+        back_up(r, repository)
+        r.wait_caught_up()
+        r.kill(r.east)
+        must(standby := r.west[0], "CONFIG", "SET", "requirepass", "secret")
+        wait_until(lambda: "status:gap" in verify(repository), 60, "verify cannot rule out a promotion", 1)
+        refused(repository, f"standby node at {standby.address} needs a password", "--until=latest")
+        repository.run("verify", f"--host={standby.host}", f"--port={standby.port}", password="secret")
 
 
 def promote_and_remove(r: Regions) -> None:

@@ -389,24 +389,26 @@ static enum err moment_find(struct planning *p)
     return e;
 }
 
-/* The moment is complete, but the repository or a running node may know that it is not the last one. */
-static enum err handover_check(const struct planning *p)
+/* The archive holds the moment. The repository or a running node may know that it is not the last one, or that of a replaced region. */
+static enum err handover_check(const struct planning *p, bool is_last)
 {
-    struct question q = {.backup = p->backup, .until = p->plan->until, .node = p->node, .is_last = true};
+    struct question q = {.backup = p->backup, .until = p->plan->until, .node = p->node, .is_last = is_last};
     struct verdict v;
     enum err e;
 
     if (!q.until.wanted) /* the backup is newer than the archive */
-        q = (struct question){.backup = p->backup, .until = until_time(p->backup->manifest.time_ms), .is_last = true};
+        q = (struct question){.backup = p->backup, .until = until_time(p->backup->manifest.time_ms), .is_last = is_last};
     if (!p->o->is_inspection)
-        running_ask(p->plan->catalog, p->owner, p->o->access);
+        (is_last ? running_ask : running_ask_standby)(p->plan->catalog, p->owner, p->o->access);
+    if (!is_last && p->c->owners[p->owner].unrecorded.at[0] == '\0')
+        return OK;
     (void)verdict_at(p->judge, &q, &v);
     sources_free(&v.sources);
     if (v.lacks.first != LACK_HANDOVER)
         return OK;
     e = err_set(ERR_INVALID, "%s", v.lacks.reason);
     if (!p->o->allow_incomplete && !p->o->is_inspection)
-        return err_context(e, "name a time, or add --allow-incomplete");
+        return err_context(e, "name %s time, or add --allow-incomplete", is_last ? "a" : "an earlier");
     fprintf(stderr, "warning: %s\n", err_text());
     return OK;
 }
@@ -467,8 +469,8 @@ static enum err choose(struct planning *p)
     TRY(owner_choice_check_rivals(&p->request, p->owner));
     p->judge = judge_new(p->c, p->owner);
     e = moment_find(p);
-    if (e == OK && wants_last)
-        e = handover_check(p);
+    if (e == OK && (wants_last || (p->plan->until.wanted && p->plan->until.position == UINT64_MAX)))
+        e = handover_check(p, wants_last);
     judge_free(p->judge);
     if (e == OK && p->plan->until.before_flush && p->plan->backup->cluster)
         recent_warn_of_flushes(p->c, p->owner, &p->plan->until);

@@ -11,6 +11,7 @@
 #include "base/timestamp.h"
 #include "persistence/frame.h"
 #include "persistence/restored.h"
+#include "persistence/timeline/generations.h"
 #include "persistence/timeline/outbid.h"
 #include "tools/snapshot/client/group_info.h"
 #include "tools/snapshot/client/nodes.h"
@@ -41,6 +42,8 @@ struct search {
     msec_t deadline_ms;
     struct buf asked;                  /* the addresses, each between two line ends */
     char locked[MANIFEST_ADDRESS_MAX]; /* an address at which a server wants a password; "": none does */
+    bool has_found_own;                /* a node of the owner has answered */
+    bool is_standby_locked;            /* none has, and only standby nodes want a password */
 };
 
 /* ---- Overdue archives ---- */
@@ -87,19 +90,28 @@ static void silence_warn(const struct catalog *c, size_t history)
                 c->owners[h->owner].id, timestamp_format(h->last_run->run.reached_ms, time));
 }
 
-/* A backup after a clean end of the archive is what an operator leaves who has turned archiving off. */
-static bool lock_warn(const struct search *s, const struct silence *silence)
+/*
+ * A backup after a clean end of the archive is what an operator leaves who has turned archiving off. A locked node of the active region
+ * causes only a warning, because the repository may be a copy. A standby that has outlived that region has probably been promoted.
+ */
+static bool lock_report(const struct search *s, const struct silence *silence)
 {
-    const struct catalog_owner *o = &s->catalog->owners[s->owner];
+    struct catalog_owner *o = &s->catalog->owners[s->owner];
     const struct archive_run *run = &s->catalog->histories[silence->history].last_run->run;
     char time[TIMESTAMP_TEXT_MAX];
 
     if (s->locked[0] == '\0' || silence->has_answered || s->has_asked_cluster ||
         (s->accepts_backups && o->newest != NULL && o->newest->manifest.time_ms > run->reached_ms))
         return false;
+    if (s->is_standby_locked) {
+        o->unrecorded = (struct catalog_promotion){.since_ms = INT64_MAX, .is_suspected = true};
+        memcpy(o->unrecorded.at, s->locked, sizeof o->unrecorded.at);
+        return true;
+    }
     fprintf(stderr,
             "warning: a master of %s has not archived here since %s UTC, and a server that needs a password is running at %s. If it has "
-            "gone on with that data, later writes cannot be restored from this repository. To find out, name it with -h and -p\n",
+            "gone on with that data, later writes cannot be restored from this repository. To find out, name it with -h and -p in "
+            "\"cairn-snapshot verify\"\n",
             o->id, timestamp_format(run->reached_ms, time), s->locked);
     return true;
 }
@@ -217,6 +229,22 @@ static bool is_promoted(const struct search *s, const struct answer *info, size_
            (uint64_t)info_number(info, "region_generation") > s->catalog->histories[history].generation.number;
 }
 
+/* A master that has just been promoted, and has no fault, may be about to archive here. */
+static void promotion_note(struct search *s, const struct answer *info, const char *address)
+{
+    struct catalog_promotion *p = &s->catalog->owners[s->owner].unrecorded;
+    const msec_t told_ms = info_number(info, "region_active_since_ms"), since_ms = told_ms > 0 ? told_ms : INT64_MAX;
+    const bool is_starting = told_ms > clock_ms(CLOCK_REALTIME) - CATALOG_SUCCESSOR_MS && info_is(info, "archive_enabled", "1") &&
+                             info_is(info, "archive_last_error", "");
+
+    if (is_starting || (uint64_t)info_number(info, "region_generation") <= generations_newest(s->catalog, s->owner))
+        return;
+    if (p->at[0] == '\0' || since_ms < p->since_ms) {
+        *p = (struct catalog_promotion){.since_ms = since_ms};
+        snprintf(p->at, sizeof p->at, "%s", address);
+    }
+}
+
 /* Returns whether the node is one of the owner's. */
 static bool node_judge(struct search *s, const struct answer *info, const char *address)
 {
@@ -231,6 +259,8 @@ static bool node_judge(struct search *s, const struct answer *info, const char *
         return false;
     if (!info_is(info, "role", "master") || info_is(info, "region_role", "standby"))
         return true;
+    if (is_promoted(s, info, history) && has_more_log(&c->histories[history], end, info))
+        promotion_note(s, info, address);
     s->has_archiving_master |= info_is(info, "archive_enabled", "1");
     for (struct silence *silence = s->silences; silence < s->silences + s->count; silence++) {
         const struct catalog_run *last = c->histories[silence->history].last_run;
@@ -323,6 +353,7 @@ static void node_ask(struct search *s, const struct link_options *o, bool follow
     if (link_ask(l, &info, "INFO", "replication", "archive", "backup", "group", "region") == OK) {
         const bool is_own = node_judge(s, &info, link_address(l));
 
+        s->has_found_own |= is_own;
         s->has_asked_cluster |= is_own && !o->no_login && s->catalog->owners[s->owner].cluster;
         if (follows && (is_own || !o->no_login))
             masters_ask(s, o, l, &info);
@@ -379,25 +410,44 @@ static void history_mark(struct catalog_history *h, const char *master)
         h->running_at = xstrdup(master);
 }
 
+static void search_run(struct search *s, struct running_access access)
+{
+    const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
+    struct link_options o = access.link != NULL ? *access.link : (struct link_options){.host = NULL};
+    bool is_active_locked;
+
+    if (s->count == 0 && generations_newest(s->catalog, s->owner) == 0)
+        return;
+    s->deadline_ms = clock_steady_ms() + SEARCH_MS_MAX;
+    o.timeout_s = REPLY_S_MAX;
+    if (access.logs_in)
+        node_ask(s, &o, true);
+    o.no_login = true;
+    if (s->count > 0 && newest != NULL)
+        recorded_ask(s, &o, &newest->manifest, false);
+    is_active_locked = s->locked[0] != '\0';
+    if (newest != NULL)
+        recorded_ask(s, &o, &newest->manifest, true);
+    s->is_standby_locked = !is_active_locked && !s->has_found_own && s->locked[0] != '\0';
+    err_clear();
+    buf_free(&s->asked);
+}
+
+void running_ask_standby(struct catalog *c, size_t owner, struct running_access access)
+{
+    search_run(&(struct search){.catalog = c, .owner = owner}, access);
+}
+
 void running_ask(struct catalog *c, size_t owner, struct running_access access)
 {
-    struct search s = {
-        .catalog = c, .owner = owner, .accepts_backups = access.accepts_backups, .deadline_ms = clock_steady_ms() + SEARCH_MS_MAX};
-    struct link_options o = access.link != NULL ? *access.link : (struct link_options){.host = NULL};
+    struct search s = {.catalog = c, .owner = owner, .accepts_backups = access.accepts_backups};
     bool has_warned_of_lock = false;
 
     silences_find(&s);
-    o.timeout_s = REPLY_S_MAX;
-    if (s.count > 0 && access.logs_in)
-        node_ask(&s, &o, true);
-    o.no_login = true;
-    if (s.count > 0 && c->owners[owner].newest != NULL) {
-        recorded_ask(&s, &o, &c->owners[owner].newest->manifest, false);
-        recorded_ask(&s, &o, &c->owners[owner].newest->manifest, true);
-    }
+    search_run(&s, access);
     for (const struct silence *silence = s.silences; silence != s.silences + s.count; silence++) {
         if (silence->master[0] == '\0' || silence->is_archived_elsewhere || (silence->is_turned_off && !s.has_archiving_master)) {
-            has_warned_of_lock = has_warned_of_lock || lock_warn(&s, silence);
+            has_warned_of_lock = has_warned_of_lock || lock_report(&s, silence);
             if (!has_warned_of_lock)
                 silence_warn(c, silence->history);
             continue;
@@ -407,5 +457,4 @@ void running_ask(struct catalog *c, size_t owner, struct running_access access)
     }
     err_clear();
     free(s.silences);
-    buf_free(&s.asked);
 }

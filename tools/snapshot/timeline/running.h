@@ -4,7 +4,7 @@
  * An archive that has stopped looks the same whether all machines are lost or a master runs on without archiving. Only the nodes can tell
  * the two apart. What they say is added to the catalog, and the verdict decides.
  *
- * (1) No node is asked unless an archive is overdue.
+ * (1) Unless an archive is overdue, only a standby region is asked. It may have been promoted while the other one goes on archiving.
  * (2) A node counts only if its replication history continues the owner's. One that cannot be asked proves nothing.
  * (3) An address that comes from the repository never gets a password.
  */
@@ -20,7 +20,13 @@ struct running_access {
     bool accepts_backups;            /* an operator may have chosen backups without an archive; a restore still lacks the later writes */
 };
 
-/* Sets `running_at` of the owner's histories, and warns of each overdue archive that remains unexplained. It takes up to 10 s a region. */
+/*
+ * Sets `running_at` of the owner's histories and its `unrecorded`, and warns of each overdue archive that remains unexplained. It takes
+ * up to 10 s a region.
+ */
 void running_ask(struct catalog *c, size_t owner, struct running_access access);
+
+/* Asks only whether a standby has been promoted, which is all that matters for an earlier moment. It sets the owner's `unrecorded`. */
+void running_ask_standby(struct catalog *c, size_t owner, struct running_access access);
 
 #endif
