@@ -16,8 +16,15 @@ def write(r: Regions, key: str) -> None:
 def wait_archived(r: Regions, *others: Server) -> None:
     """The log of a master with a standby never rests, so only the time tells what is archived."""
     began = time.time()
+
+    def is_done(node: Server) -> bool:
+        end = max(int(node.info("replication")["master_repl_offset"]), 1)
+        asked, info = time.time(), node.info("archive")
+        has_archived = int(info["archive_lag_bytes"]) < end     # until then, the seconds count from the start of the first round
+        return has_archived and asked - began - 1 >= int(info["archive_lag_seconds"]) >= 0
+
     for node in (*r.masters(), *others):
-        wait_until(lambda: time.time() - began - 1 >= int(node.info("archive")["archive_lag_seconds"]) >= 0, 60, "a round", 0.2)
+        wait_until(lambda: is_done(node), 60, "a round", 0.2)
 
 
 def keys(repository: Repository, *options: str) -> str:
