@@ -1,7 +1,8 @@
 /*
  * census_report.c - the second round of a census, in which every node reports on itself.
  *
- * (1) Only seeds, candidates and nodes that the seed has lost send their list of nodes, so the traffic grows linearly with the cluster.
+ * (1) Only seeds, candidates, and nodes that the seed has lost or whose identity is in doubt send their list of nodes, so the traffic grows
+ *     linearly with the cluster.
  * (2) An address is not an identity. A member counts as silent if another node answers at its address.
  * (3) So does a node of production if the seed is in a rehearsal, and the reverse. No job can therefore reach from one into the other.
  * (4) So does a node that follows other processes with the members' IDs. Clones of some machines still list the rest of production.

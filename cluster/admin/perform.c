@@ -138,7 +138,10 @@ static enum err check_report(const struct census *c, size_t index, bool all_answ
     return OK;
 }
 
-/* Until then, an empty node could connect a new cluster to another one. Redis, older versions and a lone master draw no identity. */
+/*
+ * Waits until every member has the cluster's identity, without which an empty node could connect this cluster to another one. Redis, older
+ * versions and a lone master draw no identity.
+ */
 static enum err check_identity(const struct census *c)
 {
     const struct census_node *lacking = NULL;
