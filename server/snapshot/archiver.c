@@ -266,6 +266,8 @@ static enum err round_run(struct archiver *a, const char *path)
         e = ERR_AGAIN;
     if (e == OK)
         e = archiver_save_notes(a, &a->run);
+    if (e == OK)
+        e = archiver_save_standby_contact(a);
     if (e == OK) {
         const msec_t reached_ms = complete_until(a, &round);
 

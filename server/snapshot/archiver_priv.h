@@ -36,6 +36,7 @@ struct archiver {
     uint32_t generation;        /* of the log that it continues */
     struct archive_notes notes; /* of the run */
     uint64_t slot_term;         /* the slot_record_term that they describe */
+    msec_t standby_heard_ms;    /* what the run's record says; -1: it cannot be read */
     bool notes_saved;
     bool is_in_gap;                          /* a gap has been reported, and no round has succeeded since */
     bool has_news;                           /* for the audit: the run or its notes have changed since the last complete round */
@@ -118,6 +119,9 @@ void archiver_notice_history(struct archiver *a, const struct history *h);
 
 /* Saves the run's notes if they have changed. */
 enum err archiver_save_notes(struct archiver *a, const struct archive_run *run) WARN_UNUSED;
+
+/* Records that the standby region is out of reach, or in reach again. Call this before a->run gets the time of this round. */
+enum err archiver_save_standby_contact(struct archiver *a) WARN_UNUSED;
 
 /* A segment is in the repository. `end` is the same as `first` if it is not known. */
 void archiver_note_uploaded(struct archiver *a, lsn_t first, lsn_t end);

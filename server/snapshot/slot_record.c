@@ -37,7 +37,8 @@ struct slot_record {
     struct buf peers;
     struct archive_generation generation;
     struct buf standby_nodes; /* struct routing_node */
-    bool has_standby, standby_is_reached, is_first_master;
+    bool has_standby, standby_is_reached, standby_is_missed, is_first_master;
+    msec_t standby_heard_ms; /* when the whole standby had last answered; 0: not since the start */
     msec_t confirmed_ms;
     msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
     uint64_t standby_returns;
@@ -332,10 +333,10 @@ struct archive_generation slot_record_generation(struct slot_record *r)
 }
 
 /* Only a dispute orders the answers after the promotion. Without one, a backup has to allow for the clocks of the two regions. */
-void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence_ms)
+void slot_record_standby(struct slot_record *r, bool has_standby, bool expects_answer, msec_t silence_ms)
 {
     const msec_t now_ms = clock_ms(CLOCK_REALTIME);
-    bool is_reached, is_settled;
+    bool is_reached, is_missed, is_settled;
 
     pthread_mutex_lock(&r->lock);
     is_reached = silence_ms >= 0 && !r->unheard;
@@ -347,12 +348,27 @@ void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence
         r->news = true;
     }
     r->standby_returns += is_reached && !r->standby_is_reached && has_standby;
+    is_missed = expects_answer && !is_reached;
+    r->news |= r->generation.number != 0 && is_missed != r->standby_is_missed;
+    r->standby_is_missed = is_missed;
+    if (is_reached)
+        r->standby_heard_ms = now_ms - silence_ms;
     r->standby_is_reached = is_reached;
     r->has_standby = has_standby;
     r->generation.confirmed_ms = !is_reached ? 0 : !has_standby ? now_ms : now_ms - silence_ms - CLOCKS_APART_MS_MAX;
     if (r->generation.confirmed_ms < r->confirmed_ms)
         r->generation.confirmed_ms = r->confirmed_ms;
     pthread_mutex_unlock(&r->lock);
+}
+
+msec_t slot_record_standby_heard_ms(struct slot_record *r)
+{
+    msec_t heard_ms;
+
+    pthread_mutex_lock(&r->lock);
+    heard_ms = r->standby_is_missed ? r->standby_heard_ms : ARCHIVE_STANDBY_IN_CONTACT;
+    pthread_mutex_unlock(&r->lock);
+    return heard_ms;
 }
 
 void slot_record_standby_unknown(struct slot_record *r)

@@ -16,7 +16,7 @@ enum { RUN_PREFIX_BYTES = sizeof ARCHIVE_FOLDER + ARCHIVE_NAME_BYTES }; /* "log/
 static bool is_end_record(const char *file)
 {
     return strcmp(file, ARCHIVE_STOPPED_FILE) == 0 || strcmp(file, ARCHIVE_REPLACED_FILE) == 0 ||
-           strcmp(file, ARCHIVE_UNARCHIVED_FILE) == 0;
+           strcmp(file, ARCHIVE_UNARCHIVED_FILE) == 0 || strcmp(file, ARCHIVE_STANDBY_HEARD_FILE) == 0;
 }
 
 static enum kind kind_of_log(const char *name)

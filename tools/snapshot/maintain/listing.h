@@ -59,7 +59,7 @@ const char *listing_base_name(const struct object *o);
 
 bool listing_is_notes(const struct object *o);
 
-/* Only some runs have the record of a clean stop or of a replacement, and an earlier version does not copy it. */
+/* Only some runs have a record such as that of a clean stop (persistence/archive.h), and an earlier version does not copy it. */
 bool listing_is_end_record(const struct object *o);
 
 /* The position at which a segment begins. */

@@ -34,6 +34,8 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
         TRY(archive_is_replaced(c->vfs, c->log_dir, &run->run, &(bool){false}));
     if (c->log_damage == NULL)
         TRY(archive_is_unarchived(c->vfs, c->log_dir, &run->run, &(bool){false}));
+    if (run->notes.generation.number != 0)
+        TRY(archive_load_standby_heard(c->vfs, c->log_dir, &run->run, &(msec_t){0}));
     return archive_has_stopped(c->vfs, c->log_dir, &run->run, &(bool){false});
 }
 
@@ -131,6 +133,7 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
     TRY(part_remove(c, path, "/" ARCHIVE_STOPPED_FILE));
     TRY(part_remove(c, path, "/" ARCHIVE_REPLACED_FILE));
     TRY(part_remove(c, path, "/" ARCHIVE_UNARCHIVED_FILE));
+    TRY(part_remove(c, path, "/" ARCHIVE_STANDBY_HEARD_FILE));
     return part_remove(c, path, "/" HISTORY_FILE);
 }
 
