@@ -56,6 +56,7 @@ struct region_status {
     char expected[CLUSTER_REGION_SIZE]; /* the name of that standby, if it is known */
     bool removal_is_unconfirmed;        /* it is neither known nor listed, for example because of an outdated configuration file */
     bool has_rival;                     /* that standby has been promoted and is running, so both regions are active */
+    bool saw_activation;                /* this process has been one of the generation's first masters from the moment it began */
 };
 
 /* False only if no promotion of another region can be valid. */

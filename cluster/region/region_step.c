@@ -18,6 +18,8 @@
 #include "cluster/region/standby.h"
 #include "cluster/region/provisional.h"
 
+enum { ACTIVATION_DELAY_MS_MAX = 1000 }; /* a master that hears of its generation later cannot tell when that began */
+
 struct region_state *region_state_new(const struct cluster_options *options)
 {
     struct region_state *r = xcalloc(1, sizeof *r);
@@ -211,6 +213,8 @@ struct region_status region_status(const struct cluster *c)
 
     status.has_rival =
         status.removal_is_unconfirmed && c->region->refused_at != 0 && c->now - c->region->refused_at <= 2 * c->config.node_timeout_ms;
+    status.saw_activation = c->region->committed_at != 0 && c->region->entered_at - c->region->committed_at <= ACTIVATION_DELAY_MS_MAX &&
+                            activation_find_master(&c->region->activation, c->myself->id) != NULL;
     memcpy(status.name, c->myself->region, sizeof status.name);
     memcpy(status.active, region_active(c), sizeof status.active);
     if (c->region->standby_is_dormant)

@@ -90,13 +90,14 @@ static void write_standby(struct cluster_service *s, struct region_lag *lag, str
                       held.waiting_slots, held.reason);
 }
 
-static void write_active_since(struct node *n, uint64_t generation, struct buf *out)
+static void write_active_since(struct node *n, const struct region_status *status, struct buf *out)
 {
     const struct archive_generation recorded =
         node_snapshots(n) != NULL ? slot_record_generation(snapshots_slot_record(node_snapshots(n))) : (struct archive_generation){0};
 
-    if (recorded.number != 0 && recorded.number == generation)
-        buf_append_format(out, "region_active_since_ms:%lld\r\n", (long long)recorded.since_ms);
+    if (recorded.number != 0 && recorded.number == status->generation)
+        buf_append_format(out, "region_active_since_ms:%lld\r\nregion_active_since_exact:%d\r\n", (long long)recorded.since_ms,
+                          status->saw_activation);
 }
 
 void region_info_write(void *node, struct buf *out)
@@ -119,7 +120,7 @@ void region_info_write(void *node, struct buf *out)
         return;
     buf_append_format(out, "region_name:%s\r\nregion_role:%s\r\n", status.name, status.generation != 0 ? role : "undecided");
     buf_append_format(out, "region_active:%s\r\nregion_generation:%" PRIu64 "\r\n", status.active, status.generation);
-    write_active_since(node, status.generation, out);
+    write_active_since(node, &status, out);
     if (status.adoption != ADOPTION_FINAL)
         buf_append_format(out, "region_adoption:%s\r\n", region_adoption_name(status.adoption));
     if (is_dormant)
