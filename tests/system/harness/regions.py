@@ -137,6 +137,14 @@ class Regions:
         for node in running:
             node.wait_end()
 
+    def restart_east_cut_off(self) -> None:
+        """Ends the bus and the replication between the regions, while the tools still reach both. The east must have no replicas."""
+        self.kill(self.east)
+        for node in self.east:
+            node.options.update(cluster_secret="only-the-east-has-this-secret", user="default on nopass ~* &* +@all -psync")
+            Path(node.folder, "node.conf").unlink()
+        self.start(self.east)
+
     # ---- Roles ----
 
     def masters(self) -> list[RegionNode]:
@@ -152,8 +160,8 @@ class Regions:
         """Notes that the standby region has become the active one."""
         self.active, self.standby = self.standby, self.active
 
-    def promote(self) -> str:
-        return self._activate(self.standby, "promote")
+    def promote(self, *options: str) -> str:
+        return self._activate(self.standby, "promote", *options)
 
     def switchover(self) -> str:
         return self._activate(self.active, "switchover", "--to", self.standby[0].region)

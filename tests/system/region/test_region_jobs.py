@@ -79,6 +79,18 @@ def restart(nodes: Sequence[RegionNode], *words: str, status: int = 0) -> list[s
     return regions
 
 
+@test("restart restarts a standby that is cut off from the active region, but not once it has been promoted", seconds=240)
+def _() -> None:
+    with RegionCluster(shards=1, copies=2) as r:
+        r.wait_caught_up()
+        r.restart_east_cut_off()
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "0", 60, "the standby is out of reach")
+        equal(restart([*r.west, *r.east], "--region", "west"), ["west", "west"])
+
+        r.promote("--ignore-active")
+        equal(restart(r.nodes, "--region", "west", "--start-over", status=1), [])
+
+
 @test("a cluster is created with a standby, and both regions grow, change their nodes and settings, and shrink", seconds=600)
 def _() -> None:
     with machines(cluster=True) as start:
