@@ -92,11 +92,14 @@ struct catalog_backup {
 
 enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT, CATALOG_DISCARDED };
 
+/* Why a standby that is running and cannot be asked may have been promoted. */
+enum catalog_suspicion { CATALOG_PROMOTION_CERTAIN, CATALOG_ACTIVE_REGION_GONE, CATALOG_STANDBY_CUT_OFF };
+
 /* A region that has become active, and of which the repository has nothing. Only asking the nodes shows it. */
 struct catalog_promotion {
-    char at[MANIFEST_ADDRESS_MAX]; /* the address of one of its masters; "": none is known */
-    msec_t since_ms;               /* it was active by this time; INT64_MAX: not known */
-    bool is_suspected;             /* only the standby is left, and it needs a password, so it may not have been promoted */
+    char at[MANIFEST_ADDRESS_MAX]; /* the address of one of its nodes; "": none is known */
+    msec_t since_ms;               /* later moments may lack its writes; INT64_MAX: only the end of the archive does */
+    enum catalog_suspicion suspicion;
 };
 
 struct catalog_owner {

@@ -399,11 +399,11 @@ static void promotion_check(struct judge *j, const struct question *q)
     if (p->at[0] == '\0' || (!q->is_last && q->until.time_ms <= p->since_ms))
         return;
     for (unsigned slot = 0; slot < SLOTS; slot++)
-        if (p->is_suspected)
+        if (p->suspicion != CATALOG_PROMOTION_CERTAIN)
             lack_add(j->lacks, slot, LACK_HANDOVER,
-                     "the active region is gone, and the standby node at %s needs a password. If it has been promoted, its later writes "
-                     "are not restored. To find out, name it with -h and -p in \"cairn-snapshot verify\"",
-                     p->at);
+                     "the active region %s, and the node at %s needs a password or TLS, or does not reply. If the standby has been "
+                     "promoted, its writes are not restored. To find out, name that node with -h and -p in \"cairn-snapshot verify\"",
+                     p->suspicion == CATALOG_ACTIVE_REGION_GONE ? "is gone" : "had lost contact with its standby by then", p->at);
         else
             lack_add(j->lacks, slot, LACK_HANDOVER,
                      "the master at %s is running and has not archived here since its region became active, so its writes are not "

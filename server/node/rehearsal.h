@@ -12,6 +12,8 @@
 #include <stdatomic.h>
 
 #define REHEARSAL_NOT_PROMOTED "CLUSTERDOWN This node is in a rehearsal, and its region has not been promoted yet"
+/* cairn-snapshot reads this, so that a rehearsal with a password does not pass for a promotion. */
+#define REHEARSAL_NOAUTH_SUFFIX " This node is in a rehearsal."
 
 struct node;
 

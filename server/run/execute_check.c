@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "server/node/node_priv.h"
+#include "server/node/rehearsal.h"
 #include "server/run/errors.h"
 #include "server/run/gate.h"
 #include "server/run/stats.h"
@@ -251,7 +252,7 @@ static bool refuse(struct executor *x, struct session *s, const struct command *
         (void)reply_arity(&c);
         break;
     case NO_LOGIN:
-        (void)reply_error(&c, "NOAUTH Authentication required.");
+        (void)reply_error(&c, "NOAUTH Authentication required.%s", rehearsal_is_on(c.node) ? REHEARSAL_NOAUTH_SUFFIX : "");
         break;
     case LOADING:
         (void)reply_error(&c, "LOADING Redis is loading the dataset in memory");

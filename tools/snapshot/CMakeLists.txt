@@ -27,6 +27,7 @@ add_executable(cairn-snapshot
     timeline/entry.c
     timeline/incomplete.c
     timeline/lost_run.c
+    timeline/node_search.c
     timeline/originals.c
     timeline/owner_choice.c
     timeline/owner_names.c

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { READ_BYTES = 256 << 10 };
+enum { READ_BYTES = 256 << 10, PROBE_MS = 1000 };
 
 struct link {
     struct net_client net;
@@ -187,6 +187,16 @@ enum err link_open_other(const struct link_options *o, const char *host, const c
     other.host = host;
     other.port = port;
     return link_open(&other, out);
+}
+
+bool link_is_accepted(const struct link_options *o)
+{
+    struct link l = {.net.fd = -1, .timeout_ms = PROBE_MS};
+    const bool is_accepted = dial(&l, o) == OK && fill(&l, &l.in.in) != OK && l.net.failure == NET_TIMEOUT;
+
+    net_client_close(&l.net);
+    buf_free(&l.in.in);
+    return is_accepted;
 }
 
 void link_close(struct link *l)

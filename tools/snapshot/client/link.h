@@ -14,6 +14,8 @@ struct link;
 enum err link_open(const struct link_options *o, struct link **out) WARN_UNUSED;
 /* The same, to another node of its cluster. */
 enum err link_open_other(const struct link_options *o, const char *host, const char *port, struct link **out) WARN_UNUSED;
+/* Whether a server accepts a connection, and keeps it open for a second in which nothing is sent. */
+bool link_is_accepted(const struct link_options *o);
 void link_set_timeout(struct link *l, long timeout_s); /* 0: none */
 void link_close(struct link *l);             /* accepts NULL */
 const char *link_address(const struct link *l); /* "host:port" */

@@ -398,8 +398,10 @@ static enum err handover_check(const struct planning *p, bool is_last)
 
     if (!q.until.wanted) /* the backup is newer than the archive */
         q = (struct question){.backup = p->backup, .until = until_time(p->backup->manifest.time_ms), .is_last = is_last};
-    if (!p->o->is_inspection)
-        (is_last ? running_ask : running_ask_standby)(p->plan->catalog, p->owner, p->o->access);
+    if (!p->o->is_inspection && is_last)
+        running_ask(p->plan->catalog, p->owner, p->o->access);
+    else if (!p->o->is_inspection)
+        running_ask_standby(p->plan->catalog, p->owner, p->o->access, q.until.time_ms);
     if (!is_last && p->c->owners[p->owner].unrecorded.at[0] == '\0')
         return OK;
     (void)verdict_at(p->judge, &q, &v);

@@ -1,5 +1,5 @@
 /*
- * running.c - asks the node that the operator has named, the nodes that the newest backup records, and the masters that they name.
+ * running.c - judges what the nodes say (node_search.h), and what it means that some of them cannot be asked.
  *
  * A copy of a repository is overdue too. So a master that archives without a fault, to whichever repository, is no reason to refuse,
  * unless it is in another region that has become active since.
@@ -7,20 +7,17 @@
 #include "tools/snapshot/timeline/running.h"
 
 #include "base/alloc.h"
-#include "base/clock.h"
 #include "base/timestamp.h"
 #include "persistence/frame.h"
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/outbid.h"
-#include "tools/snapshot/client/group_info.h"
-#include "tools/snapshot/client/nodes.h"
+#include "persistence/timeline/standby_contact.h"
+#include "tools/snapshot/timeline/node_search.h"
 #include "tools/snapshot/timeline/recent.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { REPLY_S_MAX = 2, SEARCH_MS_MAX = 10000 };
 
 /* A history at which the archive of a server, group or shard has stopped. */
 struct silence {
@@ -37,13 +34,10 @@ struct search {
     struct silence *silences;
     size_t count;
     bool accepts_backups;
-    bool has_asked_cluster;    /* it has logged in at a node of the owner's cluster, which has named all masters */
     bool has_archiving_master; /* then archiving has not been turned off for the whole owner */
-    msec_t deadline_ms;
-    struct buf asked;                  /* the addresses, each between two line ends */
-    char locked[MANIFEST_ADDRESS_MAX]; /* an address at which a server wants a password; "": none does */
-    bool has_found_own;                /* a node of the owner has answered */
-    bool is_standby_locked;            /* none has, and only standby nodes want a password */
+    bool knows_standby;        /* a node has told whether the standby has been promoted */
+    bool knows_promotion_time; /* `unrecorded` has the exact time */
+    struct node_search nodes;
 };
 
 /* ---- Overdue archives ---- */
@@ -90,29 +84,31 @@ static void silence_warn(const struct catalog *c, size_t history)
                 c->owners[h->owner].id, timestamp_format(h->last_run->run.reached_ms, time));
 }
 
-/*
- * A backup after a clean end of the archive is what an operator leaves who has turned archiving off. A locked node of the active region
- * causes only a warning, because the repository may be a copy. A standby that has outlived that region has probably been promoted.
- */
-static bool lock_report(const struct search *s, const struct silence *silence)
+/* A backup after a clean end of the archive is what an operator leaves who has turned archiving off. */
+static bool is_unexplained(const struct search *s, const struct silence *silence)
 {
-    struct catalog_owner *o = &s->catalog->owners[s->owner];
+    const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
     const struct archive_run *run = &s->catalog->histories[silence->history].last_run->run;
+
+    return !silence->has_answered && !s->nodes.has_asked_cluster &&
+           !(s->accepts_backups && newest != NULL && newest->manifest.time_ms > run->reached_ms);
+}
+
+/* A locked node of the active region causes only a warning, because the repository may be a copy. */
+static bool lock_warn(const struct search *s, const struct silence *silence)
+{
+    const char *locked = s->nodes.locked[s->nodes.locked[NODE_SEARCH_ACTIVE][0] != '\0' ? NODE_SEARCH_ACTIVE : NODE_SEARCH_STANDBY];
+    const struct catalog_owner *o = &s->catalog->owners[s->owner];
     char time[TIMESTAMP_TEXT_MAX];
 
-    if (s->locked[0] == '\0' || silence->has_answered || s->has_asked_cluster ||
-        (s->accepts_backups && o->newest != NULL && o->newest->manifest.time_ms > run->reached_ms))
+    if (locked[0] == '\0' || !is_unexplained(s, silence))
         return false;
-    if (s->is_standby_locked) {
-        o->unrecorded = (struct catalog_promotion){.since_ms = INT64_MAX, .is_suspected = true};
-        memcpy(o->unrecorded.at, s->locked, sizeof o->unrecorded.at);
-        return true;
-    }
-    fprintf(stderr,
-            "warning: a master of %s has not archived here since %s UTC, and a server that needs a password is running at %s. If it has "
-            "gone on with that data, later writes cannot be restored from this repository. To find out, name it with -h and -p in "
-            "\"cairn-snapshot verify\"\n",
-            o->id, timestamp_format(run->reached_ms, time), s->locked);
+    if (o->unrecorded.suspicion == CATALOG_PROMOTION_CERTAIN)
+        fprintf(stderr,
+                "warning: a master of %s has not archived here since %s UTC, and a server that needs a password is running at %s. If it "
+                "has gone on with that data, later writes cannot be restored from this repository. To find out, name it with -h and -p in "
+                "\"cairn-snapshot verify\"\n",
+                o->id, timestamp_format(s->catalog->histories[silence->history].last_run->run.reached_ms, time), locked);
     return true;
 }
 
@@ -219,40 +215,63 @@ static bool is_discarded(const struct search *s, size_t history, lsn_t end)
     return false;
 }
 
-/* Whether another region than that of the newest backup has become active since this history. */
-static bool is_promoted(const struct search *s, const struct answer *info, size_t history)
+/* Then the regions may have changed roles since the newest backup recorded their names and addresses. */
+static bool has_later_generation(const struct search *s)
 {
     const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
 
-    return info_is(info, "region_role", "active") && (newest == NULL || !info_is(info, "region_name", newest->settings.region)) &&
-           s->catalog->histories[history].generation.number != 0 &&
-           (uint64_t)info_number(info, "region_generation") > s->catalog->histories[history].generation.number;
+    return newest != NULL && newest->settings.generation.number < generations_newest(s->catalog, s->owner);
 }
 
-/* A master that has just been promoted, and has no fault, may be about to archive here. */
+/* Whether another region than the last one in the repository has become active since this history. */
+static bool is_promoted(const struct search *s, const struct answer *info, size_t history)
+{
+    const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
+    const uint64_t generation = (uint64_t)info_number(info, "region_generation"), own = s->catalog->histories[history].generation.number;
+
+    return info_is(info, "region_role", "active") && own != 0 && generation > own &&
+           (newest == NULL || !info_is(info, "region_name", newest->settings.region) ||
+            (has_later_generation(s) && generation > generations_newest(s->catalog, s->owner)));
+}
+
+/* Only the first masters of a generation know when it began, and only until they restart. The others tell a later time. */
 static void promotion_note(struct search *s, const struct answer *info, const char *address)
 {
     struct catalog_promotion *p = &s->catalog->owners[s->owner].unrecorded;
     const msec_t told_ms = info_number(info, "region_active_since_ms"), since_ms = told_ms > 0 ? told_ms : INT64_MAX;
-    const bool is_starting = told_ms > clock_ms(CLOCK_REALTIME) - CATALOG_SUCCESSOR_MS && info_is(info, "archive_enabled", "1") &&
-                             info_is(info, "archive_last_error", "");
 
-    if (is_starting || (uint64_t)info_number(info, "region_generation") <= generations_newest(s->catalog, s->owner))
+    if ((uint64_t)info_number(info, "region_generation") <= generations_newest(s->catalog, s->owner))
         return;
+    s->knows_promotion_time |= info_is(info, "region_active_since_exact", "1");
     if (p->at[0] == '\0' || since_ms < p->since_ms) {
         *p = (struct catalog_promotion){.since_ms = since_ms};
         snprintf(p->at, sizeof p->at, "%s", address);
     }
 }
 
-/* Returns whether the node is one of the owner's. */
-static bool node_judge(struct search *s, const struct answer *info, const char *address)
+/* An active node knows it if it reaches half of the standby, because a promotion needs a majority. */
+static bool knows_standby(const struct search *s, const struct answer *info)
 {
+    const uint64_t generation = (uint64_t)info_number(info, "region_generation"), newest = generations_newest(s->catalog, s->owner);
+    const long long reachable = info_number(info, "region_standby_nodes_reachable");
+
+    if (generation != newest)
+        return generation < newest || info_is(info, "role", "master");
+    return info_is(info, "region_role", "standby") || (reachable > 0 && 2 * reachable >= info_number(info, "region_standby_nodes"));
+}
+
+/* Returns whether the node is one of the owner's. */
+static bool node_judge(void *search, const struct answer *info, const char *address)
+{
+    struct search *s = search;
     const struct catalog *c = s->catalog;
     lsn_t end;
     const size_t history = history_of(c, info, &end);
 
-    if (history == CATALOG_NONE || c->histories[history].owner != s->owner || info_is(info, "region_rehearsal", "1"))
+    if (history == CATALOG_NONE || c->histories[history].owner != s->owner)
+        return false;
+    s->knows_standby |= knows_standby(s, info);
+    if (info_is(info, "region_rehearsal", "1"))
         return false;
     if (is_promoted(s, info, history) &&
         ((uint64_t)info_number(info, "region_generation") == c->options.ignored_generation || is_discarded(s, history, end)))
@@ -279,126 +298,58 @@ static bool node_judge(struct search *s, const struct answer *info, const char *
     return true;
 }
 
-/* ---- Finding nodes ---- */
+/* ---- A standby that has not told whether it was promoted ---- */
 
-static void node_ask(struct search *s, const struct link_options *o, bool follows);
-
-static void other_ask(struct search *s, const struct link_options *o, const char *host, const char *port, bool follows)
+/* A standby that has outlived the active region has probably been promoted. */
+static bool has_lost_active_region(const struct search *s)
 {
-    struct link_options other = *o;
-
-    other.socket = NULL;
-    other.host = host;
-    other.port = port;
-    node_ask(s, &other, follows);
-}
-
-struct referral {
-    struct search *search;
-    const struct link_options *options;
-};
-
-static enum err cluster_master_ask(void *referral, const struct nodes_row *row)
-{
-    const struct referral *r = referral;
-    struct cluster_master m;
-
-    if (!row->myself && !row->silent && row->slots[0] != '\0' && nodes_address_parse(row->address, r->options, &m))
-        other_ask(r->search, r->options, m.host, m.port, false);
-    return OK;
-}
-
-static void masters_ask(struct search *s, const struct link_options *o, struct link *l, const struct answer *info)
-{
-    const char *host = answer_info(info, "master_host"), *port = answer_info(info, "master_port");
-    struct link_options anonymous = *o;
-    struct cluster_master m;
-    struct group_info group;
-
-    if (s->catalog->owners[s->owner].cluster && nodes_each(l, &(struct referral){s, o}, cluster_master_ask) == OK)
-        return;
-    group_info_parse(slice_str(answer_text(info)), &group);
-    for (const struct group_info_node *n = group.nodes; n < group.nodes + group.count; n++)
-        if (n->is_master)
-            other_ask(s, o, n->host, o->tls ? n->tls_port : n->port, false);
-    snprintf(m.host, sizeof m.host, "%.*s", (int)strcspn(host, "\r"), host);
-    snprintf(m.port, sizeof m.port, "%.*s", (int)strcspn(port, "\r"), port);
-    anonymous.no_login = true;
-    if (m.host[0] != '\0')
-        other_ask(s, &anonymous, m.host, m.port, false);
-}
-
-/* False: it has been asked already. */
-static bool address_add(struct search *s, const struct link_options *o)
-{
-    const size_t known = s->asked.size;
-
-    if (o->socket != NULL)
-        return true;
-    buf_append_format(&s->asked, "\n%s %s\n", o->host, o->port);
-    if (memmem(s->asked.data, known, s->asked.data + known, s->asked.size - known) == NULL)
-        return true;
-    s->asked.size = known;
+    if (s->nodes.has_found_own || s->nodes.locked[NODE_SEARCH_ACTIVE][0] != '\0')
+        return false;
+    for (const struct silence *silence = s->silences; silence != s->silences + s->count; silence++)
+        if (is_unexplained(s, silence))
+            return true;
     return false;
 }
 
-/* follows: also the masters that it names. */
-static void node_ask(struct search *s, const struct link_options *o, bool follows)
+/* If the regions may have changed roles, one locked region may be the active one, but two include the standby. */
+static bool find_locked_standby(struct search *s, bool is_cut_off, char out[MANIFEST_ADDRESS_MAX])
 {
-    struct answer info;
-    struct link *l;
-
-    if (clock_steady_ms() > s->deadline_ms || !address_add(s, o) || link_open(o, &l) != OK)
-        return;
-    if (link_ask(l, &info, "INFO", "replication", "archive", "backup", "group", "region") == OK) {
-        const bool is_own = node_judge(s, &info, link_address(l));
-
-        s->has_found_own |= is_own;
-        s->has_asked_cluster |= is_own && !o->no_login && s->catalog->owners[s->owner].cluster;
-        if (follows && (is_own || !o->no_login))
-            masters_ask(s, o, l, &info);
-        answer_free(&info);
-    } else if (s->locked[0] == '\0' && strstr(err_text(), "NOAUTH") != NULL) {
-        snprintf(s->locked, sizeof s->locked, "%s", link_address(l));
-    }
-    link_close(l);
+    if (!node_search_find_locked(&s->nodes, NODE_SEARCH_STANDBY, out))
+        return false;
+    if (!is_cut_off)
+        return !node_search_find_locked(&s->nodes, NODE_SEARCH_ACTIVE, (char[MANIFEST_ADDRESS_MAX]){});
+    return !has_later_generation(s) || node_search_find_locked(&s->nodes, NODE_SEARCH_ACTIVE, out);
 }
 
-/* "host:port" or "[host]:port". The path of a socket is skipped. */
-static void address_ask(struct search *s, const struct link_options *o, struct slice address)
+/* If nothing runs at the standby's addresses, it is taken for lost. Otherwise an outage of the standby would prevent every restore. */
+static void standby_suspect(struct search *s, msec_t until_ms)
 {
-    char text[MANIFEST_ADDRESS_MAX], *colon;
-    bool has_brackets;
+    const msec_t heard_ms = standby_contact_until(s->catalog, s->owner);
+    const bool is_cut_off = heard_ms < until_ms;
+    struct catalog_owner *o = &s->catalog->owners[s->owner];
+    struct catalog_promotion p = {.since_ms = heard_ms, .suspicion = is_cut_off ? CATALOG_STANDBY_CUT_OFF : CATALOG_ACTIVE_REGION_GONE};
+    char time[TIMESTAMP_TEXT_MAX];
 
-    snprintf(text, sizeof text, "%.*s", (int)address.size, (const char *)address.data);
-    colon = strrchr(text, ':');
-    if (colon == NULL || colon == text || strchr(text, '/') != NULL)
-        return;
-    has_brackets = text[0] == '[' && colon[-1] == ']';
-    colon[-has_brackets] = '\0';
-    other_ask(s, o, text + has_brackets, colon + 1, true);
+    if ((is_cut_off || has_lost_active_region(s)) && find_locked_standby(s, is_cut_off, p.at))
+        o->unrecorded = p;
+    else if (is_cut_off)
+        fprintf(stderr,
+                "warning: the masters of %s have not heard their standby region since %s UTC, and it does not answer here either. If it "
+                "has been promoted since, its writes cannot be restored from this repository\n",
+                o->id, timestamp_format(heard_ms, time));
 }
 
-/* Each region has its own time limit, because the addresses of a lost one may use it up. */
-static void recorded_ask(struct search *s, const struct link_options *o, const struct manifest *m, bool standby)
+/* A promotion of unknown time may have directly followed the last contact between the regions. */
+static void standby_judge(struct search *s, msec_t until_ms)
 {
-    const char *prefix = !standby ? "neighbour " : o->tls ? SETTINGS_STANDBY_NODE_TLS : SETTINGS_STANDBY_NODE;
+    struct catalog_promotion *p = &s->catalog->owners[s->owner].unrecorded;
 
-    if (standby)
-        s->deadline_ms = clock_steady_ms() + SEARCH_MS_MAX;
-    for (const struct manifest_node *n = m->nodes; n < m->nodes + m->count && clock_steady_ms() <= s->deadline_ms; n++) {
-        struct buf settings = {0};
+    if (p->at[0] != '\0' && !s->knows_promotion_time) {
+        const msec_t heard_ms = standby_contact_until(s->catalog, s->owner);
 
-        if (!standby)
-            address_ask(s, o, slice_str(n->address));
-        if (stored_read_small(s->catalog->stored, n, SETTINGS_PATH, &settings) == OK)
-            for (struct slice rest = buf_slice(&settings); rest.size > 0;) {
-                struct slice line = slice_take(&rest, '\n');
-
-                if (slice_skip(&line, prefix))
-                    address_ask(s, o, line);
-            }
-        buf_free(&settings);
+        p->since_ms = heard_ms < p->since_ms ? heard_ms : p->since_ms;
+    } else if (p->at[0] == '\0' && !s->knows_standby && !s->nodes.has_found_rehearsal) {
+        standby_suspect(s, until_ms);
     }
 }
 
@@ -410,32 +361,19 @@ static void history_mark(struct catalog_history *h, const char *master)
         h->running_at = xstrdup(master);
 }
 
-static void search_run(struct search *s, struct running_access access)
+static void search_run(struct search *s, struct running_access access, msec_t until_ms)
 {
-    const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
-    struct link_options o = access.link != NULL ? *access.link : (struct link_options){.host = NULL};
-    bool is_active_locked;
-
     if (s->count == 0 && generations_newest(s->catalog, s->owner) == 0)
         return;
-    s->deadline_ms = clock_steady_ms() + SEARCH_MS_MAX;
-    o.timeout_s = REPLY_S_MAX;
-    if (access.logs_in)
-        node_ask(s, &o, true);
-    o.no_login = true;
-    if (s->count > 0 && newest != NULL)
-        recorded_ask(s, &o, &newest->manifest, false);
-    is_active_locked = s->locked[0] != '\0';
-    if (newest != NULL)
-        recorded_ask(s, &o, &newest->manifest, true);
-    s->is_standby_locked = !is_active_locked && !s->has_found_own && s->locked[0] != '\0';
+    s->nodes = (struct node_search){.catalog = s->catalog, .owner = s->owner, .link = access.link, .context = s, .judge = node_judge};
+    node_search_run(&s->nodes, access.logs_in, s->count > 0 || has_later_generation(s));
+    standby_judge(s, until_ms);
     err_clear();
-    buf_free(&s->asked);
 }
 
-void running_ask_standby(struct catalog *c, size_t owner, struct running_access access)
+void running_ask_standby(struct catalog *c, size_t owner, struct running_access access, msec_t until_ms)
 {
-    search_run(&(struct search){.catalog = c, .owner = owner}, access);
+    search_run(&(struct search){.catalog = c, .owner = owner}, access, until_ms);
 }
 
 void running_ask(struct catalog *c, size_t owner, struct running_access access)
@@ -444,10 +382,10 @@ void running_ask(struct catalog *c, size_t owner, struct running_access access)
     bool has_warned_of_lock = false;
 
     silences_find(&s);
-    search_run(&s, access);
+    search_run(&s, access, INT64_MAX);
     for (const struct silence *silence = s.silences; silence != s.silences + s.count; silence++) {
         if (silence->master[0] == '\0' || silence->is_archived_elsewhere || (silence->is_turned_off && !s.has_archiving_master)) {
-            has_warned_of_lock = has_warned_of_lock || lock_report(&s, silence);
+            has_warned_of_lock = has_warned_of_lock || lock_warn(&s, silence);
             if (!has_warned_of_lock)
                 silence_warn(c, silence->history);
             continue;

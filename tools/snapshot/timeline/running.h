@@ -5,8 +5,8 @@
  * the two apart. What they say is added to the catalog, and the verdict decides.
  *
  * (1) Unless an archive is overdue, only a standby region is asked. It may have been promoted while the other one goes on archiving.
- * (2) A node counts only if its replication history continues the owner's. One that cannot be asked proves nothing.
- * (3) An address that comes from the repository never gets a password.
+ * (2) A node counts only if its replication history continues the owner's.
+ * (3) A standby that is running and cannot be asked counts as promoted from when the active region lost contact with it, or was lost.
  */
 #ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_RUNNING_H
 #define CAIRN_TOOLS_SNAPSHOT_TIMELINE_RUNNING_H
@@ -26,7 +26,7 @@ struct running_access {
  */
 void running_ask(struct catalog *c, size_t owner, struct running_access access);
 
-/* Asks only whether a standby has been promoted, which is all that matters for an earlier moment. It sets the owner's `unrecorded`. */
-void running_ask_standby(struct catalog *c, size_t owner, struct running_access access);
+/* Asks only whether a standby has been promoted, which is all that matters for a moment before the end. It sets the owner's `unrecorded`. */
+void running_ask_standby(struct catalog *c, size_t owner, struct running_access access, msec_t until_ms);
 
 #endif
