@@ -188,11 +188,12 @@ static enum err reset(const struct operation *op)
     return e;
 }
 
+/* A replaced region that still takes itself for active would take this for the removal of its standby, and never give way. */
 static enum err forget_at(const struct operation *op, const struct census_node *n)
 {
     enum err e;
 
-    if (n == op->node || !n->is_member || !n->answered)
+    if (n == op->node || !n->is_member || !n->answered || census_node_is_rival(n))
         return OK;
     e = operation_send(op, n, NET_WORDS("FORGET", op->node->row.id));
     if (e == ERR_AGAIN && n->row.is_standby) /* its view may be old, and the active region does not wait for it */

@@ -137,13 +137,22 @@ class Regions:
         for node in running:
             node.wait_end()
 
-    def restart_east_cut_off(self) -> None:
-        """Ends the bus and the replication between the regions, while the tools still reach both. The east must have no replicas."""
-        self.kill(self.east)
-        for node in self.east:
-            node.options.update(cluster_secret="only-the-east-has-this-secret", user="default on nopass ~* &* +@all -psync")
-            Path(node.folder, "node.conf").unlink()
-        self.start(self.east)
+    def cut_off(self, nodes: list[RegionNode]) -> None:
+        """Restarts the nodes so that they reach only each other, while the tools reach all."""
+        self.kill(nodes)
+        for node in nodes:
+            user = "cut on >x ~* &* +@all"
+            node.options.update(cluster_secret="the-secret-behind-the-cut", masteruser="cut", masterauth="x",
+                                user=user if node.cluster else user.split())
+            Path(node.folder, "node.conf").unlink(missing_ok=True)
+        self.start(nodes)
+
+    def reconnect(self, nodes: list[RegionNode]) -> None:
+        """Ends cut_off without a restart. The other nodes have neither a secret nor a password."""
+        for node in nodes:
+            must(node, "CONFIG", "SET", "cluster-secret", "", "masteruser", "", "masterauth", "")
+            node.options.update(cluster_secret=None, masteruser=None, masterauth=None)
+            Path(node.folder, "node.conf").unlink(missing_ok=True)
 
     # ---- Roles ----
 

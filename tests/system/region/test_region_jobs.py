@@ -83,7 +83,7 @@ def restart(nodes: Sequence[RegionNode], *words: str, status: int = 0) -> list[s
 def _() -> None:
     with RegionCluster(shards=1, copies=2) as r:
         r.wait_caught_up()
-        r.restart_east_cut_off()
+        r.cut_off(r.west)
         wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "0", 60, "the standby is out of reach")
         equal(restart([*r.west, *r.east], "--region", "west"), ["west", "west"])
 

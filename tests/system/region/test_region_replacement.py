@@ -1,6 +1,4 @@
 """Nodes that have been replaced, and the nodes that replace them."""
-from pathlib import Path
-
 from harness.clones import roll_back, snapshot_of, wait_position_saved
 from harness.cluster_tool import run, tool
 from harness.in_sync import ask, wait_field
@@ -10,17 +8,6 @@ from harness.runner import equal, test, true
 from harness.server import must, wait_until
 
 SECRET = "the-secret-of-production"
-
-
-def cut_off(r: Regions, nodes: list[RegionNode]) -> None:
-    """The nodes reach only each other, but the tool reaches all."""
-    r.kill(nodes)
-    for node in nodes:
-        user = "cut on >x ~* &* +@all"
-        node.options.update(cluster_secret="the-secret-behind-the-cut", masteruser="cut", masterauth="x",
-                            user=user if node.cluster else user.split())
-        Path(node.folder, "node.conf").unlink(missing_ok=True)
-    r.start(nodes)
 
 
 def replace(r: Regions, old: RegionNode, region: str = "west") -> None:
@@ -42,7 +29,7 @@ def replaced_standby() -> None:
                 r.kill(old)
                 for node in old:
                     replace(r, node)
-                cut_off(r, old)
+                r.cut_off(old)
                 for options in [], ["--ignore-active"], ["--force"], ["--ignore-active", "--simulate"]:
                     text = tool("promote", old[0].address, "--yes", *options, status=1)
                     true("has removed" in text and "rehearse" in text and "undone" not in text, text)
@@ -57,6 +44,26 @@ def replaced_standby() -> None:
                 r.west.extend(node for node in old if node not in r.west)
 
 
+@test("a replaced region that is still active gives way, although the tool reached it while all promoted nodes were replaced", seconds=360)
+def replaced_beside_old_region() -> None:
+    for regions in RegionCluster(shards=1), RegionGroup():
+        with regions as r:
+            r.wait_caught_up()
+            r.cut_off(r.west)
+            r.promote("--ignore-active")
+            write(r, "west")
+            for old in list(r.west):
+                new = r.new_node("west", **{name: old.options[name] for name in ("cluster_secret", "masteruser", "masterauth", "user")})
+                if isinstance(r, RegionGroup):
+                    new.options.update(group_bootstrap="no", group_nodes=[f"{node.region}/{node.address}" for node in r.nodes])
+                tool("replace", r.masters()[0].address, old.address, new.start().address)
+                r.kill([old])
+                r.west.remove(old)
+            r.reconnect(r.west)
+            r.settle()
+            equal(must(r.masters()[0], "GET", "west"), b"1")
+
+
 @test("promote warns once of lost writes if the active region has removed only a node that does not become a master", seconds=240)
 def partly_removed_standby() -> None:
     with RegionCluster(shards=1, copies=2, cluster_secret=SECRET) as r:
@@ -67,7 +74,7 @@ def partly_removed_standby() -> None:
         must(r.east[0], "CLUSTER", "FORGET", name)
         write(r, "later")
         r.wait_caught_up()
-        cut_off(r, r.west)
+        r.cut_off(r.west)
         text = tool("promote", kept.address, "--yes", "--force", "--ignore-active")
         equal((text.count("is undone"), text.count("has removed")), (1, 0), text)
 
