@@ -168,6 +168,7 @@ static enum err export(const char **words, size_t count)
     o.until = until_text;
     o.allow_incomplete = allow_incomplete;
     o.ignored_generation = (uint64_t)ignored_generation;
+    o.access = (struct running_access){.link = &asked, .logs_in = part_names_node(&asked)};
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
     if (e != OK) {
@@ -205,8 +206,9 @@ int part_export(int argc, char **argv)
     };
     static const struct command_words c = {
         .usage = "export [OPTIONS] REPOSITORY NAME FILE",
-        .about = "Writes the backup NAME (or \"latest\") as an RDB file, for Redis 7.0 and later. A cluster's backup becomes one file.\n",
-        .rows = rows, .count = sizeof rows / sizeof *rows, .least = 3, .most = 3};
+        .about = "Writes the backup NAME (or \"latest\") as an RDB file, for Redis 7.0 and later. A cluster's backup becomes one file.\n"
+                 "With --until, the node at --host and --port is asked for writes that the repository lacks.\n",
+        .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 3, .most = 3};
 
     return part_run(&c, argc, argv, export);
 }

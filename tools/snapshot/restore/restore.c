@@ -3,11 +3,12 @@
  */
 #include "tools/snapshot/client/parts.h"
 
+#include "tools/cli/link_url.h"
 #include "tools/snapshot/restore/keys.h"
 #include "tools/snapshot/restore/restore_folders.h"
 
 static long node_number, replicas;
-static const char *node_addresses, *key_pattern, *server_program, *until_text, *before_text, *owner_name;
+static const char *node_addresses, *key_pattern, *server_program, *until_text, *before_text, *owner_name, *source_url;
 static bool key_replace, added_masters, abandoned_moves, into_empty, rejoins, allow_incomplete;
 static long ignored_generation;
 static uint64_t rate_max;
@@ -122,6 +123,22 @@ static enum err restore_plan(const struct repository *r, struct plan *plan, cons
     return e;
 }
 
+/* The source gets the certificates of the target, and its login unless the URL has one. */
+static enum err access_choose(struct running_access *out)
+{
+    static char strings[LINK_URL_BYTES_MAX];
+    static struct link_options source;
+
+    source = asked;
+    *out = (struct running_access){.link = &source, .logs_in = source_url != NULL || key_pattern != NULL || part_names_node(&asked)};
+    if (source_url == NULL)
+        return OK;
+    source.socket = NULL;
+    source.port = "6379";
+    source.tls = false;
+    return link_url_parse(source_url, strings, &source) == OK ? OK : err_context(ERR_SYNTAX, "--source");
+}
+
 static enum err run(const char **words, size_t count)
 {
     struct plan_options o = {.name = words[1], .owner = owner_name, .node = (size_t)node_number,
@@ -136,7 +153,7 @@ static enum err run(const char **words, size_t count)
     o.allow_incomplete = allow_incomplete;
     o.ignored_generation = (uint64_t)ignored_generation;
     o.target = key_pattern != NULL || rejoins ? &asked : NULL;
-    o.access = (struct running_access){.link = &asked, .logs_in = key_pattern != NULL || part_names_node(&asked)};
+    TRY(access_choose(&o.access));
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
     if (e == OK) {
@@ -165,6 +182,8 @@ int part_restore(int argc, char **argv)
         PLAN_ABANDONED_ROW(&abandoned_moves),
         PLAN_INCOMPLETE_ROW(&allow_incomplete),
         PLAN_GENERATION_ROW(&ignored_generation),
+        {"--source", NULL, OPTION_TEXT, &source_url, "URL",
+         "a running node to ask for writes that the repository lacks, as redis://HOST:PORT (default: that of --host and --port)"},
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "limit the bytes written per second, for example 20mb (default: no limit)"},
         {"--into-empty", NULL, OPTION_FLAG, &into_empty, NULL, "restore everything into a running node or cluster, which must be empty"},
         {"--keys", NULL, OPTION_TEXT, &key_pattern, "PATTERN",
