@@ -296,6 +296,11 @@ unsigned report_reachable_standby_nodes(const struct cluster *c)
     return count;
 }
 
+static bool answers_in_generation(const struct cluster *c, const struct node *n)
+{
+    return n->in != NULL && n->generation == c->generation && !node_is(n, NODE_PFAIL | NODE_FAIL | NODE_NOADDR);
+}
+
 msec_t report_standby_silence_ms(const struct cluster *c)
 {
     msec_t longest_ms = 0;
@@ -307,12 +312,31 @@ msec_t report_standby_silence_ms(const struct cluster *c)
 
         if (!node_is_standby(n))
             continue;
-        if (n->in == NULL || n->generation != c->generation || node_is(n, NODE_PFAIL | NODE_FAIL | NODE_NOADDR))
+        if (!answers_in_generation(c, n))
             return -1;
         if (c->now - n->answered > longest_ms)
             longest_ms = c->now - n->answered;
     }
     return longest_ms;
+}
+
+msec_t report_standby_half_silence_ms(const struct cluster *c)
+{
+    msec_t longest_ms = 0;
+    unsigned answering = 0;
+
+    if (c->standby_count == 0)
+        return c->region->expected.exists ? -1 : 0;
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (!node_is_standby(n) || !answers_in_generation(c, n) || c->now - n->answered > c->config.node_timeout_ms)
+            continue;
+        answering++;
+        if (c->now - n->answered > longest_ms)
+            longest_ms = c->now - n->answered;
+    }
+    return 2 * answering >= c->standby_count ? longest_ms : -1;
 }
 
 /* The witness of a group is a master without slots. */

@@ -115,6 +115,9 @@ unsigned report_reachable_standby_nodes(const struct cluster *c);
  */
 msec_t report_standby_silence_ms(const struct cluster *c);
 
+/* The same for at least half of the standby nodes, without which the others cannot be promoted. 0 if no standby is known to exist. */
+msec_t report_standby_half_silence_ms(const struct cluster *c);
+
 /*
  * Every other node of this shard in the active region has answered within so many milliseconds, and has the same master as this one.
  * REPORT_SHARD_UNHEARD if one is out of reach or has another master, and REPORT_SHARD_ALONE if there is no other node.

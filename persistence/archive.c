@@ -172,23 +172,6 @@ enum err archive_load_wait(struct vfs *vfs, const char *dir, const struct archiv
     return OK;
 }
 
-enum err archive_save_standby_heard(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t time_ms)
-{
-    struct archive_run heard = *r;
-
-    heard.reached_ms = time_ms;
-    return record_save(vfs, dir, &heard, ARCHIVE_STANDBY_HEARD_FILE);
-}
-
-enum err archive_load_standby_heard(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t *out)
-{
-    struct archive_run saved;
-
-    TRY(record_load(vfs, dir, r, ARCHIVE_STANDBY_HEARD_FILE, &saved));
-    *out = saved.replid[0] != '\0' ? saved.reached_ms : ARCHIVE_STANDBY_IN_CONTACT;
-    return OK;
-}
-
 /* ---- All runs ---- */
 
 struct names {

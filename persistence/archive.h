@@ -7,7 +7,7 @@
  *                               its master's last clean stop, and by a node that has seen another master take over without archiving.
  *                               `unarchived` is a copy by a node that has seen the master serve on without archiving. A master whose round
  *                               cannot advance writes it with the present time instead, which shows that it still archives.
- *                               `standby-heard` is a copy with the time until which the master was in contact with its standby region
+ *                               `standby` describes the master's standby region (persistence/timeline/standby_record.h)
  *
  * The text of a run is replaced as a whole when more has been archived:
  *
@@ -30,8 +30,6 @@ enum { ARCHIVE_NAME_BYTES = HISTORY_ID_BYTES + 1 + 20, ARCHIVE_GENERATION = 1, A
 #define ARCHIVE_STOPPED_FILE "stopped"
 #define ARCHIVE_REPLACED_FILE "replaced"
 #define ARCHIVE_UNARCHIVED_FILE "unarchived"
-#define ARCHIVE_STANDBY_HEARD_FILE "standby-heard"
-#define ARCHIVE_STANDBY_IN_CONTACT INT64_MAX
 /* As the `boot` of a run's history, this says that the run has notes from its first round on. Versions before 0.9 leave that line empty. */
 #define ARCHIVE_BOOT_NOTED "noted"
 
@@ -95,13 +93,6 @@ enum err archive_is_unarchived(struct vfs *vfs, const char *dir, const struct ar
 /* Replaces that record by the time of a round that could not advance. Only a loaded time after r->reached_ms is of such a round. */
 enum err archive_save_wait(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t time_ms) WARN_UNUSED;
 enum err archive_load_wait(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t *out) WARN_UNUSED;
-
-/*
- * Records the last time at which the run's master heard its whole standby region: 0 if it never has, and ARCHIVE_STANDBY_IN_CONTACT if it
- * does again. A run without the record reads as that too.
- */
-enum err archive_save_standby_heard(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t time_ms) WARN_UNUSED;
-enum err archive_load_standby_heard(struct vfs *vfs, const char *dir, const struct archive_run *r, msec_t *out) WARN_UNUSED;
 
 /* The text, and back. */
 void archive_format(const struct archive_run *r, struct buf *out);

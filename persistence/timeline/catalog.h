@@ -33,6 +33,7 @@ struct catalog_history {
     const char *group_id;               /* of the replica group that wrote it; NULL: none */
     struct archive_generation generation;
     msec_t superseded_ms; /* when another region became active (generations.h); 0: never */
+    msec_t doubtful_ms;   /* from then on, another region may have been active (standby_contact.h); 0: never */
     bool discarded;       /* it belongs to a promotion that the replaced region has survived (discarded.h) */
     size_t original;      /* if it belongs to a copy of a cluster: a history of the original (copies.h); CATALOG_NONE */
     size_t side;          /* the same number for all histories of one such copy; 0: it is none */
@@ -91,6 +92,8 @@ struct catalog_backup {
 };
 
 enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT, CATALOG_DISCARDED };
+
+#define CATALOG_NAME_THAT_NODE "name that node with -h and -p, or with --source if those name the target"
 
 /* Why a standby that is running and cannot be asked may have been promoted. */
 enum catalog_suspicion { CATALOG_PROMOTION_CERTAIN, CATALOG_ACTIVE_REGION_GONE, CATALOG_STANDBY_CUT_OFF };

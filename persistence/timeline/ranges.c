@@ -57,6 +57,7 @@ static void moments_collect(const struct catalog *c, size_t owner, struct buf *o
             moment_add(out, catalog_began_ms(&c->histories[h]));
         }
         moment_add(out, r->run.reached_ms + 1);
+        moment_add(out, c->histories[r->history].doubtful_ms);
         if (c->histories[r->history].superseded_ms != 0)
             moment_add(out, c->histories[r->history].superseded_ms);
         for (size_t k = 0; k < r->notes.changes.count; k++) {

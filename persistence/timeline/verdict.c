@@ -7,6 +7,7 @@
 #include "persistence/timeline/verdict.h"
 
 #include "base/alloc.h"
+#include "base/timestamp.h"
 #include "persistence/timeline/claims.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/outbid.h"
@@ -402,13 +403,30 @@ static void promotion_check(struct judge *j, const struct question *q)
         if (p->suspicion != CATALOG_PROMOTION_CERTAIN)
             lack_add(j->lacks, slot, LACK_HANDOVER,
                      "the active region %s, and the node at %s needs a password or TLS, or does not reply. If the standby has been "
-                     "promoted, its writes are not restored. To find out, name that node with -h and -p in \"cairn-snapshot verify\"",
+                     "promoted, its writes are not restored. To find out, " CATALOG_NAME_THAT_NODE,
                      p->suspicion == CATALOG_ACTIVE_REGION_GONE ? "is gone" : "had lost contact with its standby by then", p->at);
         else
             lack_add(j->lacks, slot, LACK_HANDOVER,
                      "the master at %s is running and has not archived here since its region became active, so its writes are not "
                      "restored. Use that region's repository, or give it a working archive-repository and take a backup",
                      p->at);
+}
+
+static void doubts_check(struct judge *j, msec_t time_ms)
+{
+    const struct catalog *c = j->catalog;
+    char time[TIMESTAMP_TEXT_MAX];
+
+    for (const struct catalog_history *h = c->histories; h != c->histories + c->history_count; h++) {
+        if (h->owner != j->owner || h->doubtful_ms == 0 || time_ms < h->doubtful_ms || generations_superseded(h, time_ms))
+            continue;
+        (void)timestamp_format(h->doubtful_ms - 1, time);
+        for (unsigned slot = 0; slot < SLOTS; slot++)
+            lack_add(j->lacks, slot, LACK_HANDOVER,
+                     "the regions lost contact at %s UTC. The standby was promoted some time later and did not archive here, so its "
+                     "writes are not restored. Use that region's repository",
+                     time);
+    }
 }
 
 bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
@@ -422,6 +440,8 @@ bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
         handovers_check(j, q->backup, &out->sources);
     if (out->lacks.first == LACK_NONE)
         promotion_check(j, q);
+    if (out->lacks.first == LACK_NONE)
+        doubts_check(j, q->until.time_ms);
     if (out->lacks.first == LACK_NONE)
         return true;
     for (unsigned slot = 0; slot < SLOTS; slot++)

@@ -267,7 +267,7 @@ static enum err round_run(struct archiver *a, const char *path)
     if (e == OK)
         e = archiver_save_notes(a, &a->run);
     if (e == OK)
-        e = archiver_save_standby_contact(a);
+        e = archiver_save_standby(a);
     if (e == OK) {
         const msec_t reached_ms = complete_until(a, &round);
 
@@ -574,6 +574,7 @@ void archiver_free(struct archiver *a)
     /* The hold ends with the log. If it were released here, the rest of the shutdown could delete what the next start has to archive. */
     archive_place_fini(&a->place);
     archive_notes_free(&a->notes);
+    standby_record_fini(&a->standby);
     pthread_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->on_finished);
     free(a);

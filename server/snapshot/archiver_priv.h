@@ -6,6 +6,7 @@
 
 #include "base/background.h"
 #include "persistence/archive_notes.h"
+#include "persistence/timeline/standby_record.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
 #include "server/snapshot/archive_audit.h"
@@ -36,10 +37,10 @@ struct archiver {
     uint32_t generation;        /* of the log that it continues */
     struct archive_notes notes; /* of the run */
     uint64_t slot_term;         /* the slot_record_term that they describe */
-    msec_t standby_heard_ms;    /* what the run's record says; -1: it cannot be read */
     bool notes_saved;
     bool is_in_gap;                          /* a gap has been reported, and no round has succeeded since */
     bool has_news;                           /* for the audit: the run or its notes have changed since the last complete round */
+    struct standby_record standby;           /* what the run's folder has; an empty region: nothing */
     struct archive_run saved_run;            /* the text that this repository had last; replid "": none */
     struct archive_run left_run;             /* the same when archiving was turned off, until the repository knows that */
     msec_t left_ms;                          /* when it was turned off, by the steady clock */
@@ -86,6 +87,14 @@ enum err archiver_find_repository(struct archiver *a, const char *path) WARN_UNU
 /* Call this at each look while the node has a repository and archives nothing. */
 void archiver_watch_master(struct archiver *a, const char *repository);
 
+/* ---- archiver_standby.c; likewise ---- */
+
+/* Reads the record of a run that the archiver takes. */
+enum err archiver_load_standby(struct archiver *a, const struct archive_run *run) WARN_UNUSED;
+
+/* Saves the record of a->run if it has changed. Call this before the run's text gets the time of this round. */
+enum err archiver_save_standby(struct archiver *a) WARN_UNUSED;
+
 /* ---- archiver_term.c ---- */
 
 /* Call this once, before the node runs. */
@@ -119,9 +128,6 @@ void archiver_notice_history(struct archiver *a, const struct history *h);
 
 /* Saves the run's notes if they have changed. */
 enum err archiver_save_notes(struct archiver *a, const struct archive_run *run) WARN_UNUSED;
-
-/* Records that the standby region is out of reach, or in reach again. Call this before a->run gets the time of this round. */
-enum err archiver_save_standby_contact(struct archiver *a) WARN_UNUSED;
 
 /* A segment is in the repository. `end` is the same as `first` if it is not known. */
 void archiver_note_uploaded(struct archiver *a, lsn_t first, lsn_t end);

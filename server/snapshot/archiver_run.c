@@ -206,33 +206,6 @@ enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
     return OK;
 }
 
-/* ---- Contact with the standby region ---- */
-
-static void standby_contact_open(struct archiver *a, const struct archive_run *run)
-{
-    if (archive_load_standby_heard(a->place.vfs, a->place.dir, run, &a->standby_heard_ms) != OK)
-        a->standby_heard_ms = -1;
-}
-
-/* A run that has ended keeps its record. If this process has never heard the standby, what an earlier one has recorded still holds. */
-enum err archiver_save_standby_contact(struct archiver *a)
-{
-    const uint64_t generation = a->notes.generation.number;
-    const bool has_rounds = a->saved_run.reached_ms > a->saved_run.begun_ms;
-    msec_t heard_ms = slot_record_standby_heard_ms(record_of(a));
-
-    if (a->notes.stepped_down || node_is_replica(a->node) || generation == 0 || generation != slot_record_generation(record_of(a)).number)
-        return OK;
-    if (heard_ms == 0 && a->standby_heard_ms == ARCHIVE_STANDBY_IN_CONTACT)
-        heard_ms = has_rounds ? a->saved_run.reached_ms : 0;
-    else if (heard_ms == 0 && a->standby_heard_ms > 0)
-        heard_ms = a->standby_heard_ms;
-    if (heard_ms != a->standby_heard_ms)
-        TRY(archive_save_standby_heard(a->place.vfs, a->place.dir, &a->run, heard_ms));
-    a->standby_heard_ms = heard_ms;
-    return OK;
-}
-
 /* ---- The run ---- */
 
 /* The log was cut, or the disk is a snapshot of another node's. Going on later, when this log is long enough, would mix two histories. */
@@ -356,7 +329,7 @@ enum err archiver_take_run(struct archiver *a, const struct history *h)
     free(runs);
     TRY(known ? run_continue(a, h, &run) : run_begin(a, h, &run));
     TRY(notes_open(a, &run));
-    standby_contact_open(a, &run);
+    TRY(archiver_load_standby(a, &run));
     a->start_replid[0] = '\0';
     a->run = run;
     a->has_news = true;

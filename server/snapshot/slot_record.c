@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "cluster/report.h"
 #include "cluster/routing.h"
+#include "persistence/timeline/standby_record.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -37,8 +38,9 @@ struct slot_record {
     struct buf peers;
     struct archive_generation generation;
     struct buf standby_nodes; /* struct routing_node */
-    bool has_standby, standby_is_reached, standby_is_missed, is_first_master;
-    msec_t standby_heard_ms; /* when the whole standby had last answered; 0: not since the start */
+    bool has_standby, standby_is_reached, is_first_master;
+    bool standby_is_heard;
+    msec_t standby_heard_ms; /* when half of it had last answered; 0: not to this process in this generation */
     msec_t confirmed_ms;
     msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
     uint64_t standby_returns;
@@ -316,7 +318,8 @@ void slot_record_set_generation(struct slot_record *r, uint64_t number)
     pthread_mutex_lock(&r->lock);
     if (number != r->generation.number) {
         r->generation = (struct archive_generation){.number = number, .since_ms = vfs_posix()->now_ms(vfs_posix()->context)};
-        r->confirmed_ms = r->disputed_ms = 0;
+        r->confirmed_ms = r->disputed_ms = r->standby_heard_ms = 0;
+        r->standby_is_heard = false;
         r->news = true;
     }
     pthread_mutex_unlock(&r->lock);
@@ -333,26 +336,21 @@ struct archive_generation slot_record_generation(struct slot_record *r)
 }
 
 /* Only a dispute orders the answers after the promotion. Without one, a backup has to allow for the clocks of the two regions. */
-void slot_record_standby(struct slot_record *r, bool has_standby, bool expects_answer, msec_t silence_ms)
+void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence_ms)
 {
     const msec_t now_ms = clock_ms(CLOCK_REALTIME);
-    bool is_reached, is_missed, is_settled;
+    bool is_reached, is_settled;
 
     pthread_mutex_lock(&r->lock);
     is_reached = silence_ms >= 0 && !r->unheard;
-    is_settled = is_reached && r->disputed_ms != 0 &&
-                 clock_steady_ms() - silence_ms > r->disputed_ms + (has_standby ? IN_FLIGHT_MS_MAX : 0);
+    is_settled =
+        is_reached && r->disputed_ms != 0 && clock_steady_ms() - silence_ms > r->disputed_ms + (has_standby ? IN_FLIGHT_MS_MAX : 0);
     if (is_settled || (r->has_standby && !has_standby && r->generation.number != 0)) {
         r->confirmed_ms = now_ms;
         r->disputed_ms = 0;
         r->news = true;
     }
     r->standby_returns += is_reached && !r->standby_is_reached && has_standby;
-    is_missed = expects_answer && !is_reached;
-    r->news |= r->generation.number != 0 && is_missed != r->standby_is_missed;
-    r->standby_is_missed = is_missed;
-    if (is_reached)
-        r->standby_heard_ms = now_ms - silence_ms;
     r->standby_is_reached = is_reached;
     r->has_standby = has_standby;
     r->generation.confirmed_ms = !is_reached ? 0 : !has_standby ? now_ms : now_ms - silence_ms - CLOCKS_APART_MS_MAX;
@@ -361,12 +359,22 @@ void slot_record_standby(struct slot_record *r, bool has_standby, bool expects_a
     pthread_mutex_unlock(&r->lock);
 }
 
+void slot_record_standby_contact(struct slot_record *r, msec_t silence_ms)
+{
+    pthread_mutex_lock(&r->lock);
+    r->news |= r->generation.number != 0 && r->standby_is_heard != (silence_ms >= 0);
+    r->standby_is_heard = silence_ms >= 0;
+    if (r->standby_is_heard)
+        r->standby_heard_ms = clock_ms(CLOCK_REALTIME) - silence_ms;
+    pthread_mutex_unlock(&r->lock);
+}
+
 msec_t slot_record_standby_heard_ms(struct slot_record *r)
 {
     msec_t heard_ms;
 
     pthread_mutex_lock(&r->lock);
-    heard_ms = r->standby_is_missed ? r->standby_heard_ms : ARCHIVE_STANDBY_IN_CONTACT;
+    heard_ms = r->standby_is_heard ? STANDBY_IN_CONTACT : r->standby_heard_ms;
     pthread_mutex_unlock(&r->lock);
     return heard_ms;
 }

@@ -25,15 +25,14 @@ void slot_record_set_data_lost(struct slot_record *r, bool has_lost_data);
 void slot_record_set_generation(struct slot_record *r, uint64_t number);
 struct archive_generation slot_record_generation(struct slot_record *r);
 
-/*
- * Reports the standby region at each tick, after slot_record_contact. has_standby: one cannot be ruled out. expects_answer: one is known to
- * exist. silence_ms: report_standby_silence_ms.
- */
-void slot_record_standby(struct slot_record *r, bool has_standby, bool expects_answer, msec_t silence_ms);
-/* When the whole standby had last answered, as archive_save_standby_heard takes it. */
-msec_t slot_record_standby_heard_ms(struct slot_record *r);
+/* Reports the standby region at each tick, after slot_record_contact. silence_ms: report_standby_silence_ms. */
+void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence_ms);
 /* This node knows no standby node, but cannot rule out that there is one. */
 void slot_record_standby_unknown(struct slot_record *r);
+
+/* Reports report_standby_half_silence_ms at each tick. The result is the `heard_ms` of a struct standby_record. */
+void slot_record_standby_contact(struct slot_record *r, msec_t silence_ms);
+msec_t slot_record_standby_heard_ms(struct slot_record *r);
 
 /* Appends a struct routing_node for each standby node of a cluster. */
 void slot_record_standby_nodes(struct slot_record *r, struct buf *out);

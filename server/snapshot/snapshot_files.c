@@ -233,7 +233,7 @@ static void address_append(struct buf *text, const char *prefix, const char *hos
 }
 
 /* After the loss of this region, only these addresses lead to the masters that have gone on. */
-static void standby_nodes_append(struct node *n, struct buf *text)
+void snapshot_files_append_standby_nodes(struct node *n, struct buf *text)
 {
     struct group_view view = {.node_count = 0};
     struct buf nodes = {0};
@@ -293,7 +293,7 @@ static enum err write_settings(struct node *n, const struct snapshot_files *f, c
     if (region.name[0] != '\0')
         buf_append_format(&text, "region %s\n", region.name);
     repl_append_neighbours(node_replication(n), "neighbour ", SETTINGS_BYTES_ENOUGH, &text);
-    standby_nodes_append(n, &text);
+    snapshot_files_append_standby_nodes(n, &text);
     e = atomic_file_write(vfs_posix(), log->dir, "settings", buf_slice(&text));
     buf_free(&text);
     return e;

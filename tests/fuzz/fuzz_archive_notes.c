@@ -1,5 +1,5 @@
 /*
- * fuzz_archive_notes.c - any bytes as the notes of an archived run, and as a mark of holdings in its log.
+ * fuzz_archive_notes.c - any bytes as the notes of an archived run, as its record of the standby, and as a mark of holdings in its log.
  *
  * The checksum is made to fit, or nothing would get past it. What is read can be applied, and prints to a text that is read the same.
  */
@@ -7,10 +7,27 @@
 #include "base/hash.h"
 #include "persistence/archive_notes.h"
 #include "persistence/timeline/inherited.h"
+#include "persistence/timeline/standby_record.h"
 
 #include <inttypes.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void standby_record_try(struct slice text)
+{
+    struct standby_record record, again;
+    struct buf printed = {};
+
+    if (standby_record_parse(text, &record) != OK)
+        return;
+    standby_record_format(&record, &printed);
+    check(standby_record_parse(buf_slice(&printed), &again) == OK);
+    check(again.heard_ms == record.heard_ms && strcmp(again.region, record.region) == 0);
+    check(slice_equal(buf_slice(&again.nodes), buf_slice(&record.nodes)));
+    standby_record_fini(&again);
+    standby_record_fini(&record);
+    buf_free(&printed);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -23,6 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check(served.data >= data && served.data + served.size <= data + size);
     buf_append(&text, data, size);
     buf_append_format(&text, "sum %016" PRIx64 "\n", hash_sum(slice_of(data, size)));
+    standby_record_try(buf_slice(&text));
     if (archive_notes_parse(buf_slice(&text), &notes) == OK) {
         for (size_t i = 0; i < notes.changes.count; i++)
             archive_change_apply(&notes.changes.all[i], states);

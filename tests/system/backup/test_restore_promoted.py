@@ -2,12 +2,13 @@
 import socket
 from pathlib import Path
 
+from harness.cluster_tool import tool
 from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
 from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, write
 from harness.restoring import now
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
-from harness.server import must, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archiving
 
 RUNNING = "is running and has not archived here"
@@ -86,7 +87,8 @@ def run_on_in_east(r: Regions) -> tuple[str, str]:
     in_contact = now()
     wait_archived(r)
     r.wait_caught_up()
-    r.restart_east_cut_off()
+    r.cut_off(r.west)
+    wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "0", 60, "the standby is out of reach")
     cut_off = now()
     wait_archived(r)
     return in_contact, cut_off
@@ -135,8 +137,14 @@ def _() -> None:
         repository.run("verify")
         named = lock(west := r.west[0])
         refused(repository, LOST_CONTACT, f"--until={cut_off}")
-        true(LOST_CONTACT in repository.run("verify", *named, password="wrong", status=1), "a refused login proves nothing")
+        true("WRONGPASS" in repository.run("verify", *named, password="wrong", status=1), "a refused login proves nothing")
         repository.run("verify", *named, password="secret")
+        repository.run("export", f"--until={cut_off}", *named, "latest", temporary_folder() + "/dump.rdb", password="secret")
+        with Server() as target:
+            words = "--into-empty", f"--until={cut_off}", f"--port={target.port}", "latest"
+            true("--source" in repository.run("restore", *words, status=1), "the error says how to name the node")
+            repository.run("restore", f"--source=redis://:secret@{west.address}", *words)
+            equal(must(target, "KEYS", "*"), [b"east"])
 
         equal(west.stop(), 0)
         west.start()
@@ -167,7 +175,7 @@ def _() -> None:
         back_up(r, repository)
         r.wait_caught_up()
         rehearse(r, "begin", "--clients", "127.0.0.1")
-        wait_until(lambda: any(Path(repository.path).glob("log/*/standby-heard")), 60, "the master records the loss of contact")
+        wait_until(lambda: "\nheard " in next(Path(repository.path).glob("log/*/standby")).read_text(), 60, "the master records the cut")
         moment = now()
         wait_archived(r)
         lock(west := r.west[0])
@@ -183,20 +191,72 @@ def _() -> None:
         equal(keys(repository, f"--until={moment}"), "east")
 
 
-@test("a promoted region that needs a password and archives here is no gap, although the backup lists it as the standby", seconds=240)
+@test("the region that a promotion has replaced is no standby yet, so it is no gap although it needs a password", seconds=240)
 def _() -> None:
     repository = archive_in_east(r := RegionCluster(shards=1))
     r.west[0].options.update(archiving(repository))
     with r:
         back_up(r, repository)
-        r.wait_caught_up()
-        lose_active_region(r)
+        run_on_in_east(r)
+        r.promote("--ignore-active")
         write(r, "west")
         moment = now()
         wait_archived(r)
-        lock(r.west[0])
+        for node in r.nodes:
+            lock(node)
         for until in moment, "latest":
             equal(keys(repository, f"--until={until}"), "east west")
+
+
+@test("a standby node that is down is no gap while half of the standby is in contact", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1, copies=2))
+    with r:
+        back_up(r, repository)
+        r.kill(r.west[1:])
+        lock(r.west[0])
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "1", 60, "the node is out of reach")
+        wait_archived(r)
+        text = repository.run("verify")
+        true("warning" not in text, text)
+
+
+@test("a standby that was added after the last backup is asked too", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1, copies=0))
+    with r:
+        back_up(r, repository)
+        tool("add", r.east[0].address, r.new_node("west").start().address)
+        run_on_in_east(r)
+        refused(repository, RUNNING, f"--until={promote_beside_east(r)}")
+
+
+@test("the time of a promoted region that did not archive here stays a gap once the old one steps down or is active again", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1))
+    with r:
+        back_up(r, repository)
+        in_contact, _ = run_on_in_east(r)
+        after = promote_beside_east(r)
+        r.exchange_roles()
+        r.reconnect(r.west)
+        r.wait_caught_up()
+
+        def expect_lasting_gap() -> None:
+            refused(repository, "The standby was promoted some time later", f"--until={after}")
+            true("The standby was promoted some time later" in repository.run("list"), "list shows the gap")
+            equal(keys(repository, f"--until={after}", "--allow-incomplete"), "east")
+            equal(keys(repository, f"--until={in_contact}"), "east")
+
+        r.kill(r.west)
+        wait_until(lambda: "was promoted" in repository.run("list"), 60, "the old master records that it has stepped down", 0.5)
+        expect_lasting_gap()
+        r.start(r.west)
+        r.wait_caught_up()
+        r.switchover()
+        r.settle()
+        wait_archived(r)
+        expect_lasting_gap()
 
 
 @test("a standby that needs a password and has outlived the active region may have been promoted", seconds=240)

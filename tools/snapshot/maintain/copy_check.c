@@ -6,6 +6,7 @@
 #include "persistence/archive_notes.h"
 #include "persistence/segment.h"
 #include "persistence/timeline/catalog.h"
+#include "persistence/timeline/standby_record.h"
 #include "tools/snapshot/repository/pruned.h"
 #include "tools/snapshot/repository/repository.h"
 
@@ -127,6 +128,13 @@ static enum err parse_part_of_run(const struct object *o, struct slice content)
 
     if (o->kind == KIND_RUN)
         return archive_parse(content, listing_base_name(o), &run);
+    if (strcmp(listing_base_name(o), STANDBY_RECORD_FILE) == 0) {
+        struct standby_record record = {};
+        const enum err e = standby_record_parse(content, &record);
+
+        standby_record_fini(&record);
+        return e;
+    }
     if (listing_is_end_record(o)) {
         char name[OBJECT_NAME_BYTES];
 

@@ -5,6 +5,7 @@
 
 #include "base/timestamp.h"
 #include "persistence/timeline/ranges.h"
+#include "persistence/timeline/standby_contact.h"
 #include "persistence/timeline/unarchived.h"
 #include "persistence/timeline/stale.h"
 #include "tools/snapshot/common/progress.h"
@@ -240,6 +241,8 @@ static enum err list(const char **words, size_t count)
     if (e == OK && owner_name != NULL)
         e = owners_find(c, owner_name, &l.only);
     if (e == OK) {
+        for (size_t owner = 0; owner < c->owner_count; owner++)
+            standby_contact_find_doubts(c, owner, false);
         l.c = c;
         (as_json ? json_print : text_print)(&l);
         e = catalog_check_whole(c);

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "persistence/archive_notes.h"
 #include "persistence/segment.h"
+#include "persistence/timeline/standby_record.h"
 #include "tools/snapshot/repository/repository.h"
 
 #include <stdio.h>
@@ -16,7 +17,7 @@ enum { RUN_PREFIX_BYTES = sizeof ARCHIVE_FOLDER + ARCHIVE_NAME_BYTES }; /* "log/
 static bool is_end_record(const char *file)
 {
     return strcmp(file, ARCHIVE_STOPPED_FILE) == 0 || strcmp(file, ARCHIVE_REPLACED_FILE) == 0 ||
-           strcmp(file, ARCHIVE_UNARCHIVED_FILE) == 0 || strcmp(file, ARCHIVE_STANDBY_HEARD_FILE) == 0;
+           strcmp(file, ARCHIVE_UNARCHIVED_FILE) == 0 || strcmp(file, STANDBY_RECORD_FILE) == 0;
 }
 
 static enum kind kind_of_log(const char *name)

@@ -6,6 +6,7 @@
 #include "base/folder.h"
 #include "persistence/segment_dir.h"
 #include "persistence/timeline/owners.h"
+#include "persistence/timeline/standby_record.h"
 
 #include <stdio.h>
 
@@ -34,8 +35,13 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
         TRY(archive_is_replaced(c->vfs, c->log_dir, &run->run, &(bool){false}));
     if (c->log_damage == NULL)
         TRY(archive_is_unarchived(c->vfs, c->log_dir, &run->run, &(bool){false}));
-    if (run->notes.generation.number != 0)
-        TRY(archive_load_standby_heard(c->vfs, c->log_dir, &run->run, &(msec_t){0}));
+    if (run->notes.generation.number != 0) {
+        struct standby_record record = {};
+        const enum err e = standby_record_load(c->vfs, c->log_dir, &run->run, &record);
+
+        standby_record_fini(&record);
+        TRY(e == ERR_NOT_FOUND ? OK : e);
+    }
     return archive_has_stopped(c->vfs, c->log_dir, &run->run, &(bool){false});
 }
 
@@ -133,7 +139,7 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
     TRY(part_remove(c, path, "/" ARCHIVE_STOPPED_FILE));
     TRY(part_remove(c, path, "/" ARCHIVE_REPLACED_FILE));
     TRY(part_remove(c, path, "/" ARCHIVE_UNARCHIVED_FILE));
-    TRY(part_remove(c, path, "/" ARCHIVE_STANDBY_HEARD_FILE));
+    TRY(part_remove(c, path, "/" STANDBY_RECORD_FILE));
     return part_remove(c, path, "/" HISTORY_FILE);
 }
 

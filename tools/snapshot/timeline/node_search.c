@@ -109,11 +109,13 @@ static void node_ask(struct node_search *s, const struct link_options *o, bool f
         }
         link_close(l);
     }
+    if (e != OK && !o->no_login && follows)
+        snprintf(s->named_problem, sizeof s->named_problem, "%s", err_text());
     if (e == ERR_INVALID && !o->no_login) /* a node that refuses the login may still be found among the recorded ones */
         s->asked.size = known;
 }
 
-/* ---- The addresses in the newest backup ---- */
+/* ---- The recorded addresses ---- */
 
 /* Returns false to stop the walk. */
 typedef bool address_visit(struct node_search *s, const struct link_options *o);
@@ -139,33 +141,48 @@ static bool address_take(struct node_search *s, struct slice address, address_vi
     return visit(s, &o) && clock_steady_ms() <= s->deadline_ms;
 }
 
-static bool line_take(struct node_search *s, struct slice line, bool all_ports, address_visit *visit)
+static bool standby_lines_walk(struct node_search *s, struct slice lines, bool all_ports, address_visit *visit)
 {
-    bool is_tls;
+    while (lines.size > 0) {
+        struct slice line = slice_take(&lines, '\n');
+        const bool is_tls = slice_skip(&line, SETTINGS_STANDBY_NODE_TLS);
 
-    if (s->region == NODE_SEARCH_ACTIVE)
-        return !slice_skip(&line, "neighbour ") || address_take(s, line, visit);
-    is_tls = slice_skip(&line, SETTINGS_STANDBY_NODE_TLS);
-    if (!is_tls && !slice_skip(&line, SETTINGS_STANDBY_NODE))
-        return true;
-    return (!all_ports && is_tls != (s->link != NULL && s->link->tls)) || address_take(s, line, visit);
+        if ((is_tls || slice_skip(&line, SETTINGS_STANDBY_NODE)) && (all_ports || is_tls == (s->link != NULL && s->link->tls)) &&
+            !address_take(s, line, visit))
+            return false;
+    }
+    return true;
 }
 
-/* Visits the addresses of s->region. all_ports: both the TLS port and the other one of each standby node. */
+static bool neighbours_walk(struct node_search *s, struct slice lines, address_visit *visit)
+{
+    while (lines.size > 0) {
+        struct slice line = slice_take(&lines, '\n');
+
+        if (slice_skip(&line, "neighbour ") && !address_take(s, line, visit))
+            return false;
+    }
+    return true;
+}
+
+/*
+ * Visits the addresses of s->region. all_ports: both the TLS port and the other one of each standby node. If the archive names the standby,
+ * the regions may have changed roles since the backup, so all other addresses count as active ones.
+ */
 static void recorded_walk(struct node_search *s, bool all_ports, address_visit *visit)
 {
     const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
-    bool goes_on = true;
+    const bool is_active = s->region == NODE_SEARCH_ACTIVE, has_record = s->standby_nodes.size > 0;
+    bool goes_on = is_active || (standby_lines_walk(s, s->standby_nodes, all_ports, visit) && !has_record);
 
     for (size_t i = 0; newest != NULL && i < newest->manifest.count && goes_on; i++) {
         const struct manifest_node *n = &newest->manifest.nodes[i];
         struct buf settings = {};
 
-        if (s->region == NODE_SEARCH_ACTIVE)
-            goes_on = address_take(s, slice_str(n->address), visit);
-        if (stored_read_small(s->catalog->stored, n, SETTINGS_PATH, &settings) == OK)
-            for (struct slice rest = buf_slice(&settings); rest.size > 0 && goes_on;)
-                goes_on = line_take(s, slice_take(&rest, '\n'), all_ports, visit);
+        goes_on = !is_active || address_take(s, slice_str(n->address), visit);
+        if (goes_on && stored_read_small(s->catalog->stored, n, SETTINGS_PATH, &settings) == OK)
+            goes_on = (!is_active || neighbours_walk(s, buf_slice(&settings), visit)) &&
+                      ((is_active && !has_record) || standby_lines_walk(s, buf_slice(&settings), all_ports, visit));
         buf_free(&settings);
     }
 }
@@ -191,14 +208,21 @@ void node_search_run(struct node_search *s, bool asks_named, bool asks_active)
         named.timeout_s = REPLY_S_MAX;
         node_ask(s, &named, true);
     }
-    if (asks_active)
-        recorded_walk(s, false, recorded_ask);
     region_begin(s, NODE_SEARCH_STANDBY);
     recorded_walk(s, false, recorded_ask);
+    region_begin(s, NODE_SEARCH_ACTIVE);
+    if (asks_active)
+        recorded_walk(s, false, recorded_ask);
     buf_free(&s->asked);
 }
 
 /* ---- Servers that cannot be asked ---- */
+
+static bool address_add_any(struct node_search *s, const struct link_options *o)
+{
+    (void)address_add(s, o);
+    return true;
+}
 
 /* A node in a rehearsal closes the connections of strangers at once, and so does a proxy without a server. */
 static bool recorded_probe(struct node_search *s, const struct link_options *o)
@@ -213,6 +237,9 @@ bool node_search_find_locked(struct node_search *s, enum node_search_region regi
 {
     memcpy(s->probed, s->locked[region], sizeof s->probed);
     if (s->probed[0] == '\0' && !s->has_answered[region]) {
+        region_begin(s, NODE_SEARCH_STANDBY);
+        if (region == NODE_SEARCH_ACTIVE)
+            recorded_walk(s, true, address_add_any);
         region_begin(s, region);
         recorded_walk(s, true, recorded_probe);
         buf_free(&s->asked);

@@ -1,7 +1,7 @@
 /*
  * node_search.h - finds an owner's running nodes, and gets their INFO.
  *
- * It asks the node that the operator has named, the nodes that the newest backup records, and the masters that any of them names. An
+ * It asks the node that the operator has named, the nodes that the repository records, and the masters that any of them names. An
  * address that comes from the repository never gets a password.
  */
 #ifndef CAIRN_TOOLS_SNAPSHOT_TIMELINE_NODE_SEARCH_H
@@ -10,13 +10,14 @@
 #include "persistence/timeline/catalog.h"
 #include "tools/snapshot/client/link.h"
 
-/* As the newest backup records them. */
+enum { NODE_SEARCH_PROBLEM_MAX = 256 };
 enum node_search_region { NODE_SEARCH_ACTIVE, NODE_SEARCH_STANDBY, NODE_SEARCH_REGIONS };
 
 struct node_search {
     const struct catalog *catalog;
     size_t owner;
     const struct link_options *link; /* the named node, and TLS for all; may be NULL */
+    struct slice standby_nodes;      /* the lines of the archive's last standby_record; if empty, those of the newest backup count */
     void *context;
     bool (*judge)(void *context, const struct answer *info, const char *address); /* returns whether the node is one of the owner's */
     /* Results */
@@ -24,6 +25,7 @@ struct node_search {
     bool has_asked_cluster;   /* it has logged in at a node of the owner's cluster, which has named all masters */
     bool has_found_rehearsal; /* a node that wants a password has said that it is in one */
     char locked[NODE_SEARCH_REGIONS][MANIFEST_ADDRESS_MAX]; /* an address at which a server wants a password; "": none does */
+    char named_problem[NODE_SEARCH_PROBLEM_MAX];            /* why the named node could not be asked; "": it could */
     /* Private */
     enum node_search_region region;
     bool has_answered[NODE_SEARCH_REGIONS];

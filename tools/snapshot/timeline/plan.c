@@ -402,7 +402,7 @@ static enum err handover_check(const struct planning *p, bool is_last)
         running_ask(p->plan->catalog, p->owner, p->o->access);
     else if (!p->o->is_inspection)
         running_ask_standby(p->plan->catalog, p->owner, p->o->access, q.until.time_ms);
-    if (!is_last && p->c->owners[p->owner].unrecorded.at[0] == '\0')
+    if (!is_last && generations_newest(p->c, p->owner) == 0)
         return OK;
     (void)verdict_at(p->judge, &q, &v);
     sources_free(&v.sources);

@@ -37,6 +37,9 @@ struct search {
     bool has_archiving_master; /* then archiving has not been turned off for the whole owner */
     bool knows_standby;        /* a node has told whether the standby has been promoted */
     bool knows_promotion_time; /* `unrecorded` has the exact time */
+    bool sees_standby_cut_off; /* an active node has told that it does not reach its standby */
+    bool has_record;
+    struct standby_record record;
     struct node_search nodes;
 };
 
@@ -106,8 +109,8 @@ static bool lock_warn(const struct search *s, const struct silence *silence)
     if (o->unrecorded.suspicion == CATALOG_PROMOTION_CERTAIN)
         fprintf(stderr,
                 "warning: a master of %s has not archived here since %s UTC, and a server that needs a password is running at %s. If it "
-                "has gone on with that data, later writes cannot be restored from this repository. To find out, name it with -h and -p in "
-                "\"cairn-snapshot verify\"\n",
+                "has gone on with that data, later writes cannot be restored from this repository. To find out, " CATALOG_NAME_THAT_NODE
+                "\n",
                 o->id, timestamp_format(s->catalog->histories[silence->history].last_run->run.reached_ms, time), locked);
     return true;
 }
@@ -215,23 +218,15 @@ static bool is_discarded(const struct search *s, size_t history, lsn_t end)
     return false;
 }
 
-/* Then the regions may have changed roles since the newest backup recorded their names and addresses. */
-static bool has_later_generation(const struct search *s)
-{
-    const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
-
-    return newest != NULL && newest->settings.generation.number < generations_newest(s->catalog, s->owner);
-}
-
 /* Whether another region than the last one in the repository has become active since this history. */
 static bool is_promoted(const struct search *s, const struct answer *info, size_t history)
 {
     const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
-    const uint64_t generation = (uint64_t)info_number(info, "region_generation"), own = s->catalog->histories[history].generation.number;
+    const char *last_region = s->has_record ? s->record.region : newest != NULL ? newest->settings.region : "";
+    const uint64_t generation = s->catalog->histories[history].generation.number;
 
-    return info_is(info, "region_role", "active") && own != 0 && generation > own &&
-           (newest == NULL || !info_is(info, "region_name", newest->settings.region) ||
-            (has_later_generation(s) && generation > generations_newest(s->catalog, s->owner)));
+    return info_is(info, "region_role", "active") && !info_is(info, "region_name", last_region) && generation != 0 &&
+           (uint64_t)info_number(info, "region_generation") > generation;
 }
 
 /* Only the first masters of a generation know when it began, and only until they restart. The others tell a later time. */
@@ -271,6 +266,7 @@ static bool node_judge(void *search, const struct answer *info, const char *addr
     if (history == CATALOG_NONE || c->histories[history].owner != s->owner)
         return false;
     s->knows_standby |= knows_standby(s, info);
+    s->sees_standby_cut_off |= !knows_standby(s, info) && info_number(info, "region_standby_nodes") > 0;
     if (info_is(info, "region_rehearsal", "1"))
         return false;
     if (is_promoted(s, info, history) &&
@@ -311,32 +307,29 @@ static bool has_lost_active_region(const struct search *s)
     return false;
 }
 
-/* If the regions may have changed roles, one locked region may be the active one, but two include the standby. */
-static bool find_locked_standby(struct search *s, bool is_cut_off, char out[MANIFEST_ADDRESS_MAX])
-{
-    if (!node_search_find_locked(&s->nodes, NODE_SEARCH_STANDBY, out))
-        return false;
-    if (!is_cut_off)
-        return !node_search_find_locked(&s->nodes, NODE_SEARCH_ACTIVE, (char[MANIFEST_ADDRESS_MAX]){});
-    return !has_later_generation(s) || node_search_find_locked(&s->nodes, NODE_SEARCH_ACTIVE, out);
-}
-
 /* If nothing runs at the standby's addresses, it is taken for lost. Otherwise an outage of the standby would prevent every restore. */
 static void standby_suspect(struct search *s, msec_t until_ms)
 {
-    const msec_t heard_ms = standby_contact_until(s->catalog, s->owner);
-    const bool is_cut_off = heard_ms < until_ms;
+    const uint64_t generation = generations_newest(s->catalog, s->owner);
+    const msec_t heard_ms = standby_contact_until(s->catalog, s->owner, generation);
+    const bool is_cut_off = heard_ms < until_ms || (!s->has_record && s->sees_standby_cut_off && until_ms == INT64_MAX);
     struct catalog_owner *o = &s->catalog->owners[s->owner];
     struct catalog_promotion p = {.since_ms = heard_ms, .suspicion = is_cut_off ? CATALOG_STANDBY_CUT_OFF : CATALOG_ACTIVE_REGION_GONE};
     char time[TIMESTAMP_TEXT_MAX];
 
-    if ((is_cut_off || has_lost_active_region(s)) && find_locked_standby(s, is_cut_off, p.at))
+    if ((is_cut_off || has_lost_active_region(s)) && node_search_find_locked(&s->nodes, NODE_SEARCH_STANDBY, p.at) &&
+        (is_cut_off || !node_search_find_locked(&s->nodes, NODE_SEARCH_ACTIVE, (char[MANIFEST_ADDRESS_MAX]){})))
         o->unrecorded = p;
-    else if (is_cut_off)
+    else if (heard_ms < until_ms)
         fprintf(stderr,
                 "warning: the masters of %s have not heard their standby region since %s UTC, and it does not answer here either. If it "
                 "has been promoted since, its writes cannot be restored from this repository\n",
                 o->id, timestamp_format(heard_ms, time));
+    else if (!s->has_record && s->nodes.locked[NODE_SEARCH_STANDBY][0] != '\0' && !s->nodes.has_found_own)
+        fprintf(stderr,
+                "warning: the standby node at %s needs a password, and masters before version 0.9 do not record whether they hear it. If "
+                "it has been promoted, its writes cannot be restored from this repository. To find out, " CATALOG_NAME_THAT_NODE "\n",
+                s->nodes.locked[NODE_SEARCH_STANDBY]);
 }
 
 /* A promotion of unknown time may have directly followed the last contact between the regions. */
@@ -345,12 +338,15 @@ static void standby_judge(struct search *s, msec_t until_ms)
     struct catalog_promotion *p = &s->catalog->owners[s->owner].unrecorded;
 
     if (p->at[0] != '\0' && !s->knows_promotion_time) {
-        const msec_t heard_ms = standby_contact_until(s->catalog, s->owner);
+        const msec_t heard_ms = standby_contact_until(s->catalog, s->owner, generations_newest(s->catalog, s->owner));
 
         p->since_ms = heard_ms < p->since_ms ? heard_ms : p->since_ms;
     } else if (p->at[0] == '\0' && !s->knows_standby && !s->nodes.has_found_rehearsal) {
         standby_suspect(s, until_ms);
     }
+    if (p->suspicion != CATALOG_PROMOTION_CERTAIN && s->nodes.named_problem[0] != '\0')
+        fprintf(stderr, "warning: the named node cannot be asked: %s\n", s->nodes.named_problem);
+    standby_contact_find_doubts(s->catalog, s->owner, p->at[0] != '\0' && p->suspicion == CATALOG_PROMOTION_CERTAIN);
 }
 
 /* ---- All of it ---- */
@@ -365,9 +361,16 @@ static void search_run(struct search *s, struct running_access access, msec_t un
 {
     if (s->count == 0 && generations_newest(s->catalog, s->owner) == 0)
         return;
-    s->nodes = (struct node_search){.catalog = s->catalog, .owner = s->owner, .link = access.link, .context = s, .judge = node_judge};
-    node_search_run(&s->nodes, access.logs_in, s->count > 0 || has_later_generation(s));
+    s->has_record = standby_contact_last_record(s->catalog, s->owner, &s->record);
+    s->nodes = (struct node_search){.catalog = s->catalog,
+                                    .owner = s->owner,
+                                    .link = access.link,
+                                    .standby_nodes = buf_slice(&s->record.nodes),
+                                    .context = s,
+                                    .judge = node_judge};
+    node_search_run(&s->nodes, access.logs_in, s->count > 0);
     standby_judge(s, until_ms);
+    standby_record_fini(&s->record);
     err_clear();
 }
 

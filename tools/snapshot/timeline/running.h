@@ -21,12 +21,12 @@ struct running_access {
 };
 
 /*
- * Sets `running_at` of the owner's histories and its `unrecorded`, and warns of each overdue archive that remains unexplained. It takes
- * up to 10 s a region.
+ * Sets `running_at` and `doubtful_ms` of the owner's histories and its `unrecorded`, and warns of each overdue archive that remains
+ * unexplained. It takes up to 10 s a region.
  */
 void running_ask(struct catalog *c, size_t owner, struct running_access access);
 
-/* Asks only whether a standby has been promoted, which is all that matters for a moment before the end. It sets the owner's `unrecorded`. */
+/* Asks only whether a standby has been promoted, which is all that matters for a moment before the end. */
 void running_ask_standby(struct catalog *c, size_t owner, struct running_access access, msec_t until_ms);
 
 #endif
