@@ -38,9 +38,9 @@ struct claim {
     msec_t since_ms, until_ms;
     uint64_t epoch;
     uint8_t state;
-    bool inherited; /* the run began with it, so it may be outdated whatever since_ms says */
-    bool restored;  /* its history began with a restore */
-    bool unsure; /* the state changed at an unknown time around the moment */
+    bool inherited;               /* the run began with it, so it may be outdated whatever since_ms says */
+    bool restored;                /* its history began with a restore */
+    bool unsure;                  /* the state changed at an unknown time around the moment */
     bool overtaken, has_newcomer; /* rule 7 */
     /* Why no successor stands in for it */
     bool has_left; /* the slot was elsewhere at some time after until_ms */
@@ -470,7 +470,10 @@ static void ended_claim_explain(struct claims *c, unsigned slot)
 
     if (c->lacks->first == LACK_NONE)
         (void)timestamp_format(best->until_ms, time);
-    if (lived_on(c, best))
+    if (lived_on(c, best) && generations_superseded(&c->catalog->histories[best->history], c->time_ms))
+        lack_add(c->lacks, slot, LACK_NO_OWNER, "the other region had become active, and its master of slot %u has not archived that time",
+                 slot);
+    else if (lived_on(c, best))
         lack_add(c->lacks, slot, LACK_NO_OWNER,
                  "slot %u had moved to a master whose log of that time is not archived: it stopped too soon, or has no archive-repository. "
                  "Or the slot had no owner, as during redis-cli --cluster fix",
@@ -518,8 +521,8 @@ static void slot_settle(struct claims *c, unsigned slot)
     else if (best->run != NULL && is_removed(c, best->run))
         lack_add(c->lacks, slot, LACK_NO_OWNER, "only a master that was removed from the cluster has archived slot %u for that time", slot);
     else if (best->overtaken)
-        lack_add(c->lacks, slot, LACK_NO_OWNER,
-                 "slot %u moved to another master, and on to one whose log of that time is not archived", slot);
+        lack_add(c->lacks, slot, LACK_NO_OWNER, "slot %u moved to another master, and on to one whose log of that time is not archived",
+                 slot);
     else if (best->has_newcomer)
         lack_add(c->lacks, slot, LACK_NO_OWNER,
                  "slot %u moved to a new master after the archives of all other masters end: use --until latest", slot);
