@@ -326,7 +326,7 @@ msec_t report_standby_half_silence_ms(const struct cluster *c)
     unsigned answering = 0;
 
     if (c->standby_count == 0)
-        return c->region->expected.exists ? -1 : 0;
+        return c->region->expected.exists ? -1 : REPORT_NO_STANDBY;
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 

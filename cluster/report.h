@@ -115,7 +115,8 @@ unsigned report_reachable_standby_nodes(const struct cluster *c);
  */
 msec_t report_standby_silence_ms(const struct cluster *c);
 
-/* The same for at least half of the standby nodes, without which the others cannot be promoted. 0 if no standby is known to exist. */
+/* The same for at least half of the standby nodes, without which the others cannot be promoted. */
+enum { REPORT_NO_STANDBY = -2 }; /* none is known to exist */
 msec_t report_standby_half_silence_ms(const struct cluster *c);
 
 /*

@@ -39,7 +39,7 @@ struct slot_record {
     struct archive_generation generation;
     struct buf standby_nodes; /* struct routing_node */
     bool has_standby, standby_is_reached, is_first_master;
-    bool standby_is_heard;
+    bool standby_is_heard;   /* or there is none */
     msec_t standby_heard_ms; /* when half of it had last answered; 0: not to this process in this generation */
     msec_t confirmed_ms;
     msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
@@ -361,10 +361,12 @@ void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence
 
 void slot_record_standby_contact(struct slot_record *r, msec_t silence_ms)
 {
+    const bool is_heard = silence_ms >= 0 || silence_ms == REPORT_NO_STANDBY;
+
     pthread_mutex_lock(&r->lock);
-    r->news |= r->generation.number != 0 && r->standby_is_heard != (silence_ms >= 0);
-    r->standby_is_heard = silence_ms >= 0;
-    if (r->standby_is_heard)
+    r->news |= r->generation.number != 0 && r->standby_is_heard != is_heard;
+    r->standby_is_heard = is_heard;
+    if (silence_ms >= 0)
         r->standby_heard_ms = clock_ms(CLOCK_REALTIME) - silence_ms;
     pthread_mutex_unlock(&r->lock);
 }

@@ -3,7 +3,7 @@ import socket
 from pathlib import Path
 
 from harness.cluster_tool import tool
-from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
+from harness.regions import CUT_OFF_OPTIONS, RegionCluster, RegionGroup, RegionNode, Regions
 from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, write
 from harness.restoring import now
 from harness.runner import equal, test, true
@@ -200,6 +200,10 @@ def _() -> None:
         run_on_in_east(r)
         r.promote("--ignore-active")
         write(r, "west")
+        new = r.new_node("west", **{name: r.west[0].options[name] for name in CUT_OFF_OPTIONS}, **archiving(repository))
+        tool("replace", r.west[0].address, r.west[0].address, new.start().address)
+        r.kill([r.west.pop(0)])
+        wait_archived(r)
         moment = now()
         wait_archived(r)
         for node in r.nodes:
@@ -219,6 +223,22 @@ def _() -> None:
         wait_archived(r)
         text = repository.run("verify")
         true("warning" not in text, text)
+
+
+@test("a standby node that reaches less than half of its region does not answer for the others", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1, copies=3))
+    with r:
+        back_up(r, repository)
+        run_on_in_east(r)
+        alone, *others = r.west
+        r.cut_off([alone], secret="this-cuts-one-node-off-the-others")
+        wait_until(lambda: alone.state().get("region_standby_nodes_reachable") == "1", 60, "the node is alone")
+        named, majority, _ = map(lock, r.west)
+        true(LOST_CONTACT in repository.run("verify", *named, password="secret", status=1), "the others may have been promoted")
+        repository.run("verify", *majority, password="secret")
+        r.kill(others)
+        repository.run("verify", *named, password="secret")
 
 
 @test("a standby that was added after the last backup is asked too", seconds=240)

@@ -32,6 +32,7 @@ from harness.server import must, subject_is_redis, wait_until
 from harness.wide_link import HOSTS, WideLink
 
 NAMES = ("east", "west")
+CUT_OFF_OPTIONS = ("cluster_secret", "masteruser", "masterauth", "user")     # a new node needs them to join nodes that are cut off
 SLOTS = 16384
 State = dict[str, str]
 
@@ -137,13 +138,12 @@ class Regions:
         for node in running:
             node.wait_end()
 
-    def cut_off(self, nodes: list[RegionNode]) -> None:
+    def cut_off(self, nodes: list[RegionNode], secret: str = "the-secret-behind-the-cut") -> None:
         """Restarts the nodes so that they reach only each other, while the tools reach all."""
         self.kill(nodes)
         for node in nodes:
             user = "cut on >x ~* &* +@all"
-            node.options.update(cluster_secret="the-secret-behind-the-cut", masteruser="cut", masterauth="x",
-                                user=user if node.cluster else user.split())
+            node.options.update(cluster_secret=secret, masteruser="cut", masterauth="x", user=user if node.cluster else user.split())
             Path(node.folder, "node.conf").unlink(missing_ok=True)
         self.start(nodes)
 

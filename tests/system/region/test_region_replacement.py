@@ -2,7 +2,7 @@
 from harness.clones import roll_back, snapshot_of, wait_position_saved
 from harness.cluster_tool import run, tool
 from harness.in_sync import ask, wait_field
-from harness.regions import RegionCluster, RegionGroup, RegionNode, Regions
+from harness.regions import CUT_OFF_OPTIONS, RegionCluster, RegionGroup, RegionNode, Regions
 from harness.restore_verdicts import write
 from harness.runner import equal, test, true
 from harness.server import must, wait_until
@@ -53,7 +53,7 @@ def replaced_beside_old_region() -> None:
             r.promote("--ignore-active")
             write(r, "west")
             for old in list(r.west):
-                new = r.new_node("west", **{name: old.options[name] for name in ("cluster_secret", "masteruser", "masterauth", "user")})
+                new = r.new_node("west", **{name: old.options[name] for name in CUT_OFF_OPTIONS})
                 if isinstance(r, RegionGroup):
                     new.options.update(group_bootstrap="no", group_nodes=[f"{node.region}/{node.address}" for node in r.nodes])
                 tool("replace", r.masters()[0].address, old.address, new.start().address)

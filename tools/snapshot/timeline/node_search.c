@@ -60,18 +60,22 @@ static void masters_ask(struct node_search *s, const struct link_options *o, str
         other_ask(s, &anonymous, m.host, m.port, false);
 }
 
-/* False: it has been asked already. */
-static bool address_add(struct node_search *s, const struct link_options *o)
+static bool address_is_in(const struct buf *list, const struct link_options *o)
 {
-    const size_t known = s->asked.size;
+    char line[2 * MANIFEST_ADDRESS_MAX];
 
-    if (o->socket != NULL)
-        return true;
-    buf_append_format(&s->asked, "\n%s %s\n", o->host, o->port);
-    if (memmem(s->asked.data, known, s->asked.data + known, s->asked.size - known) == NULL)
-        return true;
-    s->asked.size = known;
-    return false;
+    snprintf(line, sizeof line, "\n%s %s\n", o->host, o->port);
+    return o->socket == NULL && slice_contains(buf_slice(list), line);
+}
+
+/* False: the list has it already. */
+static bool address_add(struct buf *list, const struct link_options *o)
+{
+    if (address_is_in(list, o))
+        return false;
+    if (o->socket == NULL)
+        buf_append_format(list, "\n%s %s\n", o->host, o->port);
+    return true;
 }
 
 static void refusal_note(struct node_search *s, const char *address)
@@ -92,13 +96,13 @@ static void node_ask(struct node_search *s, const struct link_options *o, bool f
     struct link *l;
     enum err e;
 
-    if (clock_steady_ms() > s->deadline_ms || !address_add(s, o))
+    if (clock_steady_ms() > s->deadline_ms || !address_add(&s->asked, o))
         return;
     if ((e = link_open(o, &l)) == OK) {
         if ((e = link_ask(l, &info, "INFO", "replication", "archive", "backup", "group", "region")) == OK) {
             const bool is_own = s->judge(s->context, &info, link_address(l));
 
-            s->has_answered[s->region] |= o->no_login;
+            (void)address_add(&s->answered, o);
             s->has_found_own |= is_own;
             s->has_asked_cluster |= is_own && !o->no_login && s->catalog->owners[s->owner].cluster;
             if (follows && (is_own || !o->no_login))
@@ -196,6 +200,7 @@ static void region_begin(struct node_search *s, enum node_search_region region)
 static bool recorded_ask(struct node_search *s, const struct link_options *o)
 {
     node_ask(s, o, true);
+    s->has_standby_answered |= s->region == NODE_SEARCH_STANDBY && address_is_in(&s->answered, o);
     return true;
 }
 
@@ -220,30 +225,37 @@ void node_search_run(struct node_search *s, bool asks_named, bool asks_active)
 
 static bool address_add_any(struct node_search *s, const struct link_options *o)
 {
-    (void)address_add(s, o);
+    (void)address_add(&s->asked, o);
     return true;
 }
 
 /* A node in a rehearsal closes the connections of strangers at once, and so does a proxy without a server. */
 static bool recorded_probe(struct node_search *s, const struct link_options *o)
 {
-    if (!address_add(s, o) || !link_is_accepted(o))
+    if (!address_add(&s->asked, o) || !link_is_accepted(o))
         return true;
     snprintf(s->probed, sizeof s->probed, strchr(o->host, ':') != NULL ? "[%s]:%s" : "%s:%s", o->host, o->port);
     return false;
 }
 
+/* Once a standby node has answered, the TLS options are known to be right, and its other port must not count. */
 bool node_search_find_locked(struct node_search *s, enum node_search_region region, char out[MANIFEST_ADDRESS_MAX])
 {
     memcpy(s->probed, s->locked[region], sizeof s->probed);
-    if (s->probed[0] == '\0' && !s->has_answered[region]) {
+    if (s->probed[0] == '\0') {
+        buf_append_slice(&s->asked, buf_slice(&s->answered));
         region_begin(s, NODE_SEARCH_STANDBY);
         if (region == NODE_SEARCH_ACTIVE)
             recorded_walk(s, true, address_add_any);
         region_begin(s, region);
-        recorded_walk(s, true, recorded_probe);
+        recorded_walk(s, !s->has_standby_answered, recorded_probe);
         buf_free(&s->asked);
     }
     memcpy(out, s->probed, sizeof s->probed);
     return out[0] != '\0';
+}
+
+void node_search_fini(struct node_search *s)
+{
+    buf_free(&s->answered);
 }

@@ -28,10 +28,10 @@ struct node_search {
     char named_problem[NODE_SEARCH_PROBLEM_MAX];            /* why the named node could not be asked; "": it could */
     /* Private */
     enum node_search_region region;
-    bool has_answered[NODE_SEARCH_REGIONS];
+    bool has_standby_answered;
     char probed[MANIFEST_ADDRESS_MAX];
     msec_t deadline_ms;
-    struct buf asked; /* the addresses, each between two line ends */
+    struct buf asked, answered; /* addresses, each between two line ends */
 };
 
 /* Calls `judge` for each node that answers. The recorded standby nodes are always asked. It takes up to 10 s a region. */
@@ -42,5 +42,8 @@ void node_search_run(struct node_search *s, bool asks_named, bool asks_active);
  * It takes up to 10 s.
  */
 bool node_search_find_locked(struct node_search *s, enum node_search_region region, char out[MANIFEST_ADDRESS_MAX]);
+
+/* Frees the private part. The results stay valid. */
+void node_search_fini(struct node_search *s);
 
 #endif

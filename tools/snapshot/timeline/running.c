@@ -244,7 +244,7 @@ static void promotion_note(struct search *s, const struct answer *info, const ch
     }
 }
 
-/* An active node knows it if it reaches half of the standby, because a promotion needs a majority. */
+/* A node of the newest generation knows it if it reaches half of the standby, because a promotion needs a majority. */
 static bool knows_standby(const struct search *s, const struct answer *info)
 {
     const uint64_t generation = (uint64_t)info_number(info, "region_generation"), newest = generations_newest(s->catalog, s->owner);
@@ -252,7 +252,7 @@ static bool knows_standby(const struct search *s, const struct answer *info)
 
     if (generation != newest)
         return generation < newest || info_is(info, "role", "master");
-    return info_is(info, "region_role", "standby") || (reachable > 0 && 2 * reachable >= info_number(info, "region_standby_nodes"));
+    return reachable > 0 && 2 * reachable >= info_number(info, "region_standby_nodes");
 }
 
 /* Returns whether the node is one of the owner's. */
@@ -265,7 +265,7 @@ static bool node_judge(void *search, const struct answer *info, const char *addr
 
     if (history == CATALOG_NONE || c->histories[history].owner != s->owner)
         return false;
-    s->knows_standby |= knows_standby(s, info);
+    s->knows_standby |= knows_standby(s, info) || info_is(info, "region_rehearsal", "1");
     s->sees_standby_cut_off |= !knows_standby(s, info) && info_number(info, "region_standby_nodes") > 0;
     if (info_is(info, "region_rehearsal", "1"))
         return false;
@@ -322,8 +322,8 @@ static void standby_suspect(struct search *s, msec_t until_ms)
         o->unrecorded = p;
     else if (heard_ms < until_ms)
         fprintf(stderr,
-                "warning: the masters of %s have not heard their standby region since %s UTC, and it does not answer here either. If it "
-                "has been promoted since, its writes cannot be restored from this repository\n",
+                "warning: the masters of %s have not heard their standby region since %s UTC, and most of it does not answer here either. "
+                "If it has been promoted since, its writes cannot be restored from this repository\n",
                 o->id, timestamp_format(heard_ms, time));
     else if (!s->has_record && s->nodes.locked[NODE_SEARCH_STANDBY][0] != '\0' && !s->nodes.has_found_own)
         fprintf(stderr,
@@ -370,6 +370,7 @@ static void search_run(struct search *s, struct running_access access, msec_t un
                                     .judge = node_judge};
     node_search_run(&s->nodes, access.logs_in, s->count > 0);
     standby_judge(s, until_ms);
+    node_search_fini(&s->nodes);
     standby_record_fini(&s->record);
     err_clear();
 }
