@@ -397,6 +397,8 @@ def _() -> None:
     options: dict[str, Any] = archiving(repository := Repository())
     with RegionCluster(shards=1, replicas=2, **options) as r:
         repository.backup(r.masters()[0])
+        # Otherwise the promoted node draws an identity of its own, and ignores production's gossip.
+        wait_until(lambda: all(node.info("repair")["cluster_identity"] != "0" for node in r.nodes), 60, "the cluster has its identity")
         promote_and_remove_west(r, repository, "test")
         (east,), (removed,) = r.masters(), r.west
         r.west.remove(removed)
