@@ -320,7 +320,7 @@ msec_t report_standby_silence_ms(const struct cluster *c)
     return longest_ms;
 }
 
-msec_t report_standby_half_silence_ms(const struct cluster *c)
+msec_t report_standby_majority_silence_ms(const struct cluster *c)
 {
     msec_t longest_ms = 0;
     unsigned answering = 0;
@@ -336,7 +336,7 @@ msec_t report_standby_half_silence_ms(const struct cluster *c)
         if (c->now - n->answered > longest_ms)
             longest_ms = c->now - n->answered;
     }
-    return 2 * answering >= c->standby_count ? longest_ms : -1;
+    return 2 * answering > c->standby_count ? longest_ms : -1;
 }
 
 /* The witness of a group is a master without slots. */

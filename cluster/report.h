@@ -115,9 +115,9 @@ unsigned report_reachable_standby_nodes(const struct cluster *c);
  */
 msec_t report_standby_silence_ms(const struct cluster *c);
 
-/* The same for at least half of the standby nodes, without which the others cannot be promoted. */
+/* The same for a majority of the standby nodes, without which the others are promoted only by force. */
 enum { REPORT_NO_STANDBY = -2 }; /* none is known to exist */
-msec_t report_standby_half_silence_ms(const struct cluster *c);
+msec_t report_standby_majority_silence_ms(const struct cluster *c);
 
 /*
  * Every other node of this shard in the active region has answered within so many milliseconds, and has the same master as this one.

@@ -76,6 +76,14 @@ bool standby_contact_last_record(const struct catalog *c, size_t owner, struct s
     return last != NULL && standby_record_load(c->vfs, c->log_dir, &last->run, out) == OK;
 }
 
+/* A later version without a standby has either removed one or cannot rule one out, and notes both. */
+bool standby_contact_is_unrecorded(const struct catalog *c, size_t owner)
+{
+    const struct catalog_run *last = last_run_of(c, owner, generations_newest(c, owner));
+
+    return last != NULL && last->notes.generation.confirmed_ms == 0;
+}
+
 /* ---- Promotions of which the repository has nothing ---- */
 
 static bool has_handed_over(const struct catalog *c, size_t owner, uint64_t generation)

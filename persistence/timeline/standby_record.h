@@ -5,7 +5,7 @@
  *
  *   cairn-standby 1
  *   region <name>                    the master's own
- *   heard <unix ms>                  only while it is out of contact: when half of the standby had last answered in this generation; 0: never
+ *   heard <unix ms>                  only while out of contact: when most of the standby had last answered in this generation; 0: never
  *   standby-node <host>:<port>       for each standby node, as in the settings of a backup (settings.h)
  *   standby-node-tls <host>:<port>
  *   sum <16 hex>                     XXH3 of all lines before

@@ -424,7 +424,8 @@ static void doubts_check(struct judge *j, msec_t time_ms)
         for (unsigned slot = 0; slot < SLOTS; slot++)
             lack_add(j->lacks, slot, LACK_HANDOVER,
                      "the regions lost contact at %s UTC. The standby was promoted some time later and did not archive here, so its "
-                     "writes are not restored. Use that region's repository",
+                     "writes are not restored. Later moments are in that region's repository. "
+                     "For earlier ones, name one of its masters in the restore",
                      time);
     }
 }

@@ -114,7 +114,7 @@ void cluster_obey_contact(struct cluster_service *s)
     if (region_standby_is_unknown(region))
         slot_record_standby_unknown(record);
     slot_record_standby(record, region_may_have_standby(region), report_standby_silence_ms(s->core));
-    slot_record_standby_contact(record, region.standby ? -1 : report_standby_half_silence_ms(s->core));
+    slot_record_standby_contact(record, region.standby ? -1 : report_standby_majority_silence_ms(s->core));
 }
 
 void cluster_obey_shard(struct cluster_service *s)

@@ -40,7 +40,7 @@ struct slot_record {
     struct buf standby_nodes; /* struct routing_node */
     bool has_standby, standby_is_reached, is_first_master;
     bool standby_is_heard;   /* or there is none */
-    msec_t standby_heard_ms; /* when half of it had last answered; 0: not to this process in this generation */
+    msec_t standby_heard_ms; /* when most of it had last answered; 0: not to this process in this generation */
     msec_t confirmed_ms;
     msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
     uint64_t standby_returns;

@@ -212,14 +212,15 @@ def _() -> None:
             equal(keys(repository, f"--until={until}"), "east west")
 
 
-@test("a standby node that is down is no gap while half of the standby is in contact", seconds=240)
+@test("a standby node that is down is no gap while most of the standby is in contact", seconds=240)
 def _() -> None:
-    repository = archive_in_east(r := RegionCluster(shards=1, copies=2))
+    repository = archive_in_east(r := RegionCluster(shards=1, copies=3))
     with r:
         back_up(r, repository)
-        r.kill(r.west[1:])
-        lock(r.west[0])
-        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "1", 60, "the node is out of reach")
+        r.kill(r.west[2:])
+        for node in r.west[:2]:
+            lock(node)
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "2", 60, "the node is out of reach")
         wait_archived(r)
         text = repository.run("verify")
         true("warning" not in text, text)
@@ -249,6 +250,26 @@ def _() -> None:
         tool("add", r.east[0].address, r.new_node("west").start().address)
         run_on_in_east(r)
         refused(repository, RUNNING, f"--until={promote_beside_east(r)}")
+
+
+@test("the active nodes are asked for the standby if neither the archive nor a backup names it, as in version 0.8", seconds=240)
+def _() -> None:
+    repository = Repository()
+    with RegionCluster(shards=1, copies=0) as r:
+        write(r, "east")
+        repository.backup(east := r.east[0])
+        tool("add", east.address, r.new_node("west").start().address)
+        equal(east.stop(), 0)
+        east.options.update(archiving(repository))
+        Path(east.folder, "node.conf").unlink()
+        east.start()
+        run_on_in_east(r)
+        after = promote_beside_east(r)
+        for record in Path(repository.path).glob("log/*/standby"):
+            record.unlink()
+        refused(repository, RUNNING, f"--until={after}")
+        lock(east)
+        true("older than version 0.9" in repository.run("verify"), "the tool says that it cannot find out")
 
 
 @test("the time of a promoted region that did not archive here stays a gap once the old one steps down or is active again", seconds=240)

@@ -3,9 +3,12 @@
  */
 #include "tools/snapshot/client/group_info.h"
 
+#include "persistence/timeline/settings.h"
+
 #include <ctype.h>
 
 #define NODE_PREFIX "group_node"
+#define STANDBY_PREFIX "standby_node"
 
 static void copy_text(char *to, size_t room, struct slice value)
 {
@@ -18,7 +21,7 @@ static void parse_node(struct slice fields, struct group_info_node *node)
     while (fields.size > 0) {
         struct slice value = slice_take(&fields, ','), name = slice_take(&value, '=');
 
-        if (slice_is(name, "host"))
+        if (slice_is(name, "host") || slice_is(name, "ip"))
             copy_text(node->host, sizeof node->host, value);
         else if (slice_is(name, "port"))
             copy_text(node->port, sizeof node->port, value);
@@ -30,14 +33,14 @@ static void parse_node(struct slice fields, struct group_info_node *node)
             node->reachable = slice_is(value, "1");
         else if (slice_is(name, "in_sync"))
             node->in_sync = slice_is(value, "1");
+        else if (slice_is(name, "standby"))
+            node->is_standby = slice_is(value, "1");
     }
 }
 
-static bool names_node(struct slice name)
+static bool names_node(struct slice name, const char *prefix)
 {
-    const size_t prefix = strlen(NODE_PREFIX);
-
-    return name.size > prefix && memcmp(name.data, NODE_PREFIX, prefix) == 0 && isdigit(name.data[prefix]);
+    return slice_skip(&name, prefix) && name.size > 0 && isdigit(name.data[0]);
 }
 
 void group_info_parse(struct slice text, struct group_info *out)
@@ -56,7 +59,28 @@ void group_info_parse(struct slice text, struct group_info *out)
             out->is_ok = slice_is(value, "ok");
         else if (slice_is(name, "group_waiting_for"))
             copy_text(out->waiting_for, sizeof out->waiting_for, value);
-        else if (names_node(name) && out->count < GROUP_INFO_NODES_MAX)
+        else if (names_node(name, NODE_PREFIX) && out->count < GROUP_INFO_NODES_MAX)
             parse_node(value, &out->nodes[out->count++]);
+    }
+}
+
+static void address_append(struct buf *lines, const char *prefix, const char *host, const char *port)
+{
+    if (host[0] != '\0' && port[0] != '\0' && strcmp(port, "0") != 0)
+        buf_append_format(lines, "%s%s:%s\n", prefix, host, port);
+}
+
+void group_info_append_standby(struct slice text, struct buf *lines)
+{
+    while (text.size > 0) {
+        struct slice line = slice_take(&text, '\n'), value = slice_take(&line, '\r'), name = slice_take(&value, ':');
+        struct group_info_node node = {.is_standby = names_node(name, STANDBY_PREFIX)};
+
+        if (node.is_standby || names_node(name, NODE_PREFIX))
+            parse_node(value, &node);
+        if (node.is_standby) {
+            address_append(lines, SETTINGS_STANDBY_NODE, node.host, node.port);
+            address_append(lines, SETTINGS_STANDBY_NODE_TLS, node.host, node.tls_port);
+        }
     }
 }

@@ -1,16 +1,17 @@
 /*
- * group_info.h - what a node says about its replica group in INFO group.
+ * group_info.h - what a node says about its replica group in INFO group, and about its standby region.
  */
 #ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_GROUP_INFO_H
 #define CAIRN_TOOLS_SNAPSHOT_CLIENT_GROUP_INFO_H
 
+#include "base/buf.h"
 #include "base/slice.h"
 
 enum { GROUP_INFO_NODES_MAX = 16, GROUP_INFO_ID_SIZE = 41 };
 
 struct group_info_node {
     char host[256], port[8], tls_port[8];
-    bool is_master, reachable, in_sync;
+    bool is_master, reachable, in_sync, is_standby;
 };
 
 struct group_info {
@@ -24,5 +25,8 @@ struct group_info {
 
 /* Unknown lines are ignored, and long values are cut. */
 void group_info_parse(struct slice text, struct group_info *out);
+
+/* Appends the standby nodes of INFO group and INFO standby, as the settings of a backup have them (persistence/timeline/settings.h). */
+void group_info_append_standby(struct slice text, struct buf *lines);
 
 #endif

@@ -99,10 +99,12 @@ static void node_ask(struct node_search *s, const struct link_options *o, bool f
     if (clock_steady_ms() > s->deadline_ms || !address_add(&s->asked, o))
         return;
     if ((e = link_open(o, &l)) == OK) {
-        if ((e = link_ask(l, &info, "INFO", "replication", "archive", "backup", "group", "region")) == OK) {
+        if ((e = link_ask(l, &info, "INFO", "replication", "archive", "backup", "group", "region", "standby")) == OK) {
             const bool is_own = s->judge(s->context, &info, link_address(l));
 
             (void)address_add(&s->answered, o);
+            if (is_own && s->finds_standby && s->region == NODE_SEARCH_ACTIVE && s->told_standby.size == 0)
+                group_info_append_standby(slice_str(answer_text(&info)), &s->told_standby);
             s->has_found_own |= is_own;
             s->has_asked_cluster |= is_own && !o->no_login && s->catalog->owners[s->owner].cluster;
             if (follows && (is_own || !o->no_login))
@@ -177,7 +179,8 @@ static void recorded_walk(struct node_search *s, bool all_ports, address_visit *
 {
     const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
     const bool is_active = s->region == NODE_SEARCH_ACTIVE, has_record = s->standby_nodes.size > 0;
-    bool goes_on = is_active || (standby_lines_walk(s, s->standby_nodes, all_ports, visit) && !has_record);
+    bool goes_on =
+        is_active || (standby_lines_walk(s, has_record ? s->standby_nodes : buf_slice(&s->told_standby), all_ports, visit) && !has_record);
 
     for (size_t i = 0; newest != NULL && i < newest->manifest.count && goes_on; i++) {
         const struct manifest_node *n = &newest->manifest.nodes[i];
@@ -213,6 +216,8 @@ void node_search_run(struct node_search *s, bool asks_named, bool asks_active)
         named.timeout_s = REPLY_S_MAX;
         node_ask(s, &named, true);
     }
+    if (s->finds_standby)
+        recorded_walk(s, false, recorded_ask);
     region_begin(s, NODE_SEARCH_STANDBY);
     recorded_walk(s, false, recorded_ask);
     region_begin(s, NODE_SEARCH_ACTIVE);
@@ -258,4 +263,5 @@ bool node_search_find_locked(struct node_search *s, enum node_search_region regi
 void node_search_fini(struct node_search *s)
 {
     buf_free(&s->answered);
+    buf_free(&s->told_standby);
 }

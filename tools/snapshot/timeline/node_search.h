@@ -18,6 +18,7 @@ struct node_search {
     size_t owner;
     const struct link_options *link; /* the named node, and TLS for all; may be NULL */
     struct slice standby_nodes;      /* the lines of the archive's last standby_record; if empty, those of the newest backup count */
+    bool finds_standby;              /* the repository may not name the standby, so the active nodes are asked for it */
     void *context;
     bool (*judge)(void *context, const struct answer *info, const char *address); /* returns whether the node is one of the owner's */
     /* Results */
@@ -31,6 +32,7 @@ struct node_search {
     bool has_standby_answered;
     char probed[MANIFEST_ADDRESS_MAX];
     msec_t deadline_ms;
+    struct buf told_standby;    /* lines like `standby_nodes`, from the first active node that has some */
     struct buf asked, answered; /* addresses, each between two line ends */
 };
 

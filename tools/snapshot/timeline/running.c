@@ -100,7 +100,8 @@ static bool is_unexplained(const struct search *s, const struct silence *silence
 /* A locked node of the active region causes only a warning, because the repository may be a copy. */
 static bool lock_warn(const struct search *s, const struct silence *silence)
 {
-    const char *locked = s->nodes.locked[s->nodes.locked[NODE_SEARCH_ACTIVE][0] != '\0' ? NODE_SEARCH_ACTIVE : NODE_SEARCH_STANDBY];
+    const bool is_active = s->nodes.locked[NODE_SEARCH_ACTIVE][0] != '\0' || s->knows_standby;
+    const char *locked = s->nodes.locked[is_active ? NODE_SEARCH_ACTIVE : NODE_SEARCH_STANDBY];
     const struct catalog_owner *o = &s->catalog->owners[s->owner];
     char time[TIMESTAMP_TEXT_MAX];
 
@@ -244,7 +245,7 @@ static void promotion_note(struct search *s, const struct answer *info, const ch
     }
 }
 
-/* A node of the newest generation knows it if it reaches half of the standby, because a promotion needs a majority. */
+/* A node of the newest generation knows it if it reaches most of the standby, because a promotion needs a majority. */
 static bool knows_standby(const struct search *s, const struct answer *info)
 {
     const uint64_t generation = (uint64_t)info_number(info, "region_generation"), newest = generations_newest(s->catalog, s->owner);
@@ -252,7 +253,7 @@ static bool knows_standby(const struct search *s, const struct answer *info)
 
     if (generation != newest)
         return generation < newest || info_is(info, "role", "master");
-    return reachable > 0 && 2 * reachable >= info_number(info, "region_standby_nodes");
+    return 2 * reachable > info_number(info, "region_standby_nodes");
 }
 
 /* Returns whether the node is one of the owner's. */
@@ -325,11 +326,12 @@ static void standby_suspect(struct search *s, msec_t until_ms)
                 "warning: the masters of %s have not heard their standby region since %s UTC, and most of it does not answer here either. "
                 "If it has been promoted since, its writes cannot be restored from this repository\n",
                 o->id, timestamp_format(heard_ms, time));
-    else if (!s->has_record && s->nodes.locked[NODE_SEARCH_STANDBY][0] != '\0' && !s->nodes.has_found_own)
+    else if (s->nodes.finds_standby && (s->sees_standby_cut_off || !s->nodes.has_found_own))
         fprintf(stderr,
-                "warning: the standby node at %s needs a password, and masters before version 0.9 do not record whether they hear it. If "
-                "it has been promoted, its writes cannot be restored from this repository. To find out, " CATALOG_NAME_THAT_NODE "\n",
-                s->nodes.locked[NODE_SEARCH_STANDBY]);
+                "warning: the masters of %s are older than version 0.9, and do not record whether they hear a standby region. If "
+                "one has been promoted, its writes cannot be restored from this repository. To find out, choose one of its nodes, "
+                "and " CATALOG_NAME_THAT_NODE "\n",
+                o->id);
 }
 
 /* A promotion of unknown time may have directly followed the last contact between the regions. */
@@ -368,6 +370,7 @@ static void search_run(struct search *s, struct running_access access, msec_t un
                                     .standby_nodes = buf_slice(&s->record.nodes),
                                     .context = s,
                                     .judge = node_judge};
+    s->nodes.finds_standby = !s->has_record && standby_contact_is_unrecorded(s->catalog, s->owner);
     node_search_run(&s->nodes, access.logs_in, s->count > 0);
     standby_judge(s, until_ms);
     node_search_fini(&s->nodes);
