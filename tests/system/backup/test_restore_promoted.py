@@ -1,5 +1,6 @@
 """A promoted region does not archive here, and the tool asks the standby nodes that the newest backup records."""
 import socket
+import time
 from pathlib import Path
 
 from harness.cluster_tool import tool
@@ -84,7 +85,12 @@ def _() -> None:
 
 def run_on_in_east(r: Regions) -> tuple[str, str]:
     """Returns an archived moment of each kind: with the regions in contact, and with the standby cut off."""
-    in_contact = now()
+    in_contact, later_ms = now(), time.time() * 1000 + 100
+
+    def has_heard_standby() -> bool:
+        rows = [line.split() for line in must(r.east[0], "CLUSTER", "REGION", "NODES").decode().splitlines()]
+        return all(int(row[5]) > later_ms for row in rows if "standby" in row[2])
+    wait_until(has_heard_standby, 60, "the standby has answered since")
     wait_archived(r)
     r.wait_caught_up()
     r.cut_off(r.west)
@@ -226,6 +232,18 @@ def _() -> None:
         true("warning" not in text, text)
 
 
+@test("a named node leads to the running half of a standby whose other half is down", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1, copies=4))
+    with r:
+        back_up(r, repository)
+        r.kill(r.west[2:])
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "2", 60, "the nodes are out of reach")
+        wait_archived(r)
+        for named in [lock(node) for node in (r.east[0], *r.west[:2])]:
+            repository.run("verify", *named, password="secret")
+
+
 @test("a standby node that reaches less than half of its region does not answer for the others", seconds=240)
 def _() -> None:
     repository = archive_in_east(r := RegionCluster(shards=1, copies=3))
@@ -236,8 +254,12 @@ def _() -> None:
         r.cut_off([alone], secret="this-cuts-one-node-off-the-others")
         wait_until(lambda: alone.state().get("region_standby_nodes_reachable") == "1", 60, "the node is alone")
         named, majority, _ = map(lock, r.west)
+        repository.run("verify", *named, password="secret")     # it lists the others, which accept the same login
+        for node in others:
+            with node.dial() as c:
+                c.pipeline([("AUTH", "secret"), ("CONFIG", "SET", "requirepass", "another")])
         true(LOST_CONTACT in repository.run("verify", *named, password="secret", status=1), "the others may have been promoted")
-        repository.run("verify", *majority, password="secret")
+        repository.run("verify", *majority, password="another")
         r.kill(others)
         repository.run("verify", *named, password="secret")
 
@@ -263,11 +285,15 @@ def _() -> None:
         east.options.update(archiving(repository))
         Path(east.folder, "node.conf").unlink()
         east.start()
-        run_on_in_east(r)
+        in_contact, _ = run_on_in_east(r)
         after = promote_beside_east(r)
         for record in Path(repository.path).glob("log/*/standby"):
             record.unlink()
         refused(repository, RUNNING, f"--until={after}")
+        r.west[0].restart()     # it no longer knows when it was promoted, and neither does version 0.8
+        wait_until(lambda: r.west[0].state().get("region_active_since_exact") == "0", 60, "the promoted master is back")
+        refused(repository, RUNNING, f"--until={after}")
+        equal(keys(repository, f"--until={in_contact}"), "east")
         lock(east)
         true("older than version 0.9" in repository.run("verify"), "the tool says that it cannot find out")
 

@@ -136,7 +136,9 @@ static enum err access_choose(struct running_access *out)
     source.socket = NULL;
     source.port = "6379";
     source.tls = false;
-    return link_url_parse(source_url, strings, &source) == OK ? OK : err_context(ERR_SYNTAX, "--source");
+    if (link_url_parse(source_url, strings, &source) != OK)
+        return err_set(ERR_SYNTAX, "--source takes redis://[[USER]:PASSWORD@]HOST[:PORT] or rediss://...");
+    return OK;
 }
 
 static enum err run(const char **words, size_t count)

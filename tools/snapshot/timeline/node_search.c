@@ -105,6 +105,8 @@ static void node_ask(struct node_search *s, const struct link_options *o, bool f
             (void)address_add(&s->answered, o);
             if (is_own && s->finds_standby && s->region == NODE_SEARCH_ACTIVE && s->told_standby.size == 0)
                 group_info_append_standby(slice_str(answer_text(&info)), &s->told_standby);
+            if (is_own && !o->no_login && s->named_standby.size == 0)
+                group_info_append_standby(slice_str(answer_text(&info)), &s->named_standby);
             s->has_found_own |= is_own;
             s->has_asked_cluster |= is_own && !o->no_login && s->catalog->owners[s->owner].cluster;
             if (follows && (is_own || !o->no_login))
@@ -226,6 +228,35 @@ void node_search_run(struct node_search *s, bool asks_named, bool asks_active)
     buf_free(&s->asked);
 }
 
+static bool listed_ask(struct node_search *s, const struct link_options *o)
+{
+    struct link_options with_login = *o;
+
+    with_login.no_login = false;
+    node_ask(s, &with_login, false);
+    s->has_standby_answered |= address_is_in(&s->answered, o);
+    return true;
+}
+
+void node_search_log_in_at_standby(struct node_search *s)
+{
+    char *locked = s->locked[NODE_SEARCH_STANDBY];
+    char before[MANIFEST_ADDRESS_MAX];
+
+    if (locked[0] == '\0' || s->named_standby.size == 0)
+        return;
+    memcpy(before, locked, sizeof before);
+    locked[0] = '\0';
+    buf_append_slice(&s->asked, buf_slice(&s->answered));
+    region_begin(s, NODE_SEARCH_STANDBY);
+    (void)standby_lines_walk(s, buf_slice(&s->named_standby), false, listed_ask);
+    region_begin(s, NODE_SEARCH_STANDBY);
+    recorded_walk(s, false, recorded_ask);
+    if (locked[0] == '\0' && clock_steady_ms() > s->deadline_ms) /* some have not been asked again */
+        memcpy(locked, before, sizeof before);
+    buf_free(&s->asked);
+}
+
 /* ---- Servers that cannot be asked ---- */
 
 static bool address_add_any(struct node_search *s, const struct link_options *o)
@@ -264,4 +295,5 @@ void node_search_fini(struct node_search *s)
 {
     buf_free(&s->answered);
     buf_free(&s->told_standby);
+    buf_free(&s->named_standby);
 }

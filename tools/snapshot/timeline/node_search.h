@@ -33,11 +33,15 @@ struct node_search {
     char probed[MANIFEST_ADDRESS_MAX];
     msec_t deadline_ms;
     struct buf told_standby;    /* lines like `standby_nodes`, from the first active node that has some */
+    struct buf named_standby;   /* the same from the named node */
     struct buf asked, answered; /* addresses, each between two line ends */
 };
 
 /* Calls `judge` for each node that answers. The recorded standby nodes are always asked. It takes up to 10 s a region. */
 void node_search_run(struct node_search *s, bool asks_named, bool asks_active);
+
+/* After a run that has met a locked standby node, asks again with the login, at the standby nodes that the named node lists. */
+void node_search_log_in_at_standby(struct node_search *s);
 
 /*
  * After a run, finds a server at a recorded address that has not told its INFO: it wants a password or other TLS settings, or is stalled.

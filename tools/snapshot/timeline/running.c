@@ -38,6 +38,7 @@ struct search {
     bool knows_standby;        /* a node has told whether the standby has been promoted */
     bool knows_promotion_time; /* `unrecorded` has the exact time */
     bool sees_standby_cut_off; /* an active node has told that it does not reach its standby */
+    msec_t received_ms;        /* without a record: until when the promoted masters had all received the archived log */
     bool has_record;
     struct standby_record record;
     struct node_search nodes;
@@ -230,8 +231,25 @@ static bool is_promoted(const struct search *s, const struct answer *info, size_
            (uint64_t)info_number(info, "region_generation") > generation;
 }
 
+/* The time of the last archived frame that a node has received before it left a log at `end`. INT64_MAX: the archive ends earlier. */
+static msec_t received_until_ms(const struct catalog *c, size_t history, lsn_t end)
+{
+    msec_t received_ms = INT64_MAX;
+
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        msec_t time_ms = INT64_MAX;
+
+        if (!catalog_descends(c, r->history, history, &(lsn_t){0}))
+            continue;
+        if (catalog_frames(c, r, end > 0 ? end - 1 : 0, time_take, &time_ms) != OK)
+            time_ms = r->run.begun_ms;
+        received_ms = time_ms < received_ms ? time_ms : received_ms;
+    }
+    return received_ms;
+}
+
 /* Only the first masters of a generation know when it began, and only until they restart. The others tell a later time. */
-static void promotion_note(struct search *s, const struct answer *info, const char *address)
+static void promotion_note(struct search *s, const struct answer *info, const char *address, size_t history, lsn_t end)
 {
     struct catalog_promotion *p = &s->catalog->owners[s->owner].unrecorded;
     const msec_t told_ms = info_number(info, "region_active_since_ms"), since_ms = told_ms > 0 ? told_ms : INT64_MAX;
@@ -239,6 +257,11 @@ static void promotion_note(struct search *s, const struct answer *info, const ch
     if ((uint64_t)info_number(info, "region_generation") <= generations_newest(s->catalog, s->owner))
         return;
     s->knows_promotion_time |= info_is(info, "region_active_since_exact", "1");
+    if (!s->has_record) {
+        const msec_t received_ms = received_until_ms(s->catalog, history, end);
+
+        s->received_ms = received_ms < s->received_ms ? received_ms : s->received_ms;
+    }
     if (p->at[0] == '\0' || since_ms < p->since_ms) {
         *p = (struct catalog_promotion){.since_ms = since_ms};
         snprintf(p->at, sizeof p->at, "%s", address);
@@ -276,7 +299,7 @@ static bool node_judge(void *search, const struct answer *info, const char *addr
     if (!info_is(info, "role", "master") || info_is(info, "region_role", "standby"))
         return true;
     if (is_promoted(s, info, history) && has_more_log(&c->histories[history], end, info))
-        promotion_note(s, info, address);
+        promotion_note(s, info, address, history, end);
     s->has_archiving_master |= info_is(info, "archive_enabled", "1");
     for (struct silence *silence = s->silences; silence < s->silences + s->count; silence++) {
         const struct catalog_run *last = c->histories[silence->history].last_run;
@@ -339,8 +362,11 @@ static void standby_judge(struct search *s, msec_t until_ms)
 {
     struct catalog_promotion *p = &s->catalog->owners[s->owner].unrecorded;
 
+    if (p->at[0] == '\0' && !s->knows_standby)
+        node_search_log_in_at_standby(&s->nodes);
     if (p->at[0] != '\0' && !s->knows_promotion_time) {
-        const msec_t heard_ms = standby_contact_until(s->catalog, s->owner, generations_newest(s->catalog, s->owner));
+        const msec_t heard_ms =
+            s->has_record ? standby_contact_until(s->catalog, s->owner, generations_newest(s->catalog, s->owner)) : s->received_ms;
 
         p->since_ms = heard_ms < p->since_ms ? heard_ms : p->since_ms;
     } else if (p->at[0] == '\0' && !s->knows_standby && !s->nodes.has_found_rehearsal) {
@@ -363,6 +389,7 @@ static void search_run(struct search *s, struct running_access access, msec_t un
 {
     if (s->count == 0 && generations_newest(s->catalog, s->owner) == 0)
         return;
+    s->received_ms = INT64_MAX;
     s->has_record = standby_contact_last_record(s->catalog, s->owner, &s->record);
     s->nodes = (struct node_search){.catalog = s->catalog,
                                     .owner = s->owner,
