@@ -4,16 +4,16 @@
 #include "persistence/archive_notes.h"
 
 #include "base/alloc.h"
-#include "base/hash.h"
 #include "base/num.h"
 #include "persistence/atomic_file.h"
+#include "persistence/summed_text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { FORMAT = 4, FORMAT_UNCONFIRMED = 3, FORMAT_WITHOUT_REGIONS = 2, FORMAT_WITHOUT_GROUP = 1 };
-enum { SUM_LINE_BYTES = 21, TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
+enum { TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
 
 static const char *const state_names[ARCHIVE_SLOT_STATES] = {"none", "owned", "migrating", "importing"};
 
@@ -85,7 +85,7 @@ void archive_notes_format(const struct archive_notes *n, struct buf *out)
         buf_append_format(out, "slots %lld %lld %" PRIu64 " %s %u %u\n", (long long)c->from_ms, (long long)c->time_ms, c->epoch,
                           state_names[c->state], c->first, c->last);
     }
-    buf_append_format(out, "sum %016" PRIx64 "\n", hash_sum(slice_of(out->data + from, out->size - from)));
+    summed_text_close(out, from);
 }
 
 /* ---- Reading ---- */
@@ -177,19 +177,8 @@ enum err archive_notes_parse(struct slice text, struct archive_notes *out)
 {
     struct archive_notes n = {.started_ms = 0};
     struct slice rest, words[WORDS_MAX];
-    char sum[SUM_LINE_BYTES + 1];
-    uint64_t format;
 
-    if (text.size <= SUM_LINE_BYTES)
-        return err_set(ERR_CORRUPT, "the file is truncated");
-    rest = slice_of(text.data, text.size - SUM_LINE_BYTES);
-    snprintf(sum, sizeof sum, "sum %016" PRIx64 "\n", hash_sum(rest));
-    if (memcmp(text.data + rest.size, sum, SUM_LINE_BYTES) != 0)
-        return err_set(ERR_CORRUPT, "the file was altered or truncated: its checksum is wrong");
-    if (line_take(&rest, words) != 2 || !slice_is(words[0], "cairn-notes") || !num_parse_u64(words[1], &format) || format == 0)
-        return err_set(ERR_CORRUPT, "the file does not begin with its version");
-    if (format > FORMAT)
-        return err_later_format("the notes of the archived log", format, FORMAT);
+    TRY(summed_text_open(text, (struct summed_text_kind){"cairn-notes", "the notes of the archived log", FORMAT}, &rest));
     for (unsigned line = 2; rest.size > 0; line++)
         if (!line_parse(words, line_take(&rest, words), &n)) {
             archive_notes_free(&n);
