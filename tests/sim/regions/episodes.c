@@ -302,14 +302,24 @@ static bool had_all_slots(const struct scene *scene)
     return true;
 }
 
+/* A fault has cut a starting node off from its own address, so it cannot rule out that it has moved. The operator can. */
+static bool is_refused_as_clone(const struct cluster *core)
+{
+    const char *error = promotion_status(core).error;
+
+    return error != NULL && strstr(error, "may be clones of the standby") != NULL;
+}
+
 /* Returns false if the standby refuses, which it may only if it lacks a slot. */
 static bool promote(struct scene *scene, unsigned coordinator, bool has_losses)
 {
     const struct cluster *core = server_core(&scene->servers[coordinator]);
 
     for (unsigned i = 0; i < PROMOTION_TRIES && node_is_standby(core->myself); i++) {
+        const bool force = (has_losses && i > 0) || (i == PROMOTION_TRIES - 1 && is_refused_as_clone(core));
+
         history_run_for(scene, i > 0 ? scene->node_timeout_ms : 0);
-        regions_command(scene, coordinator, (struct promotion_event){.op = PROMOTION_PROMOTE, .force = has_losses && i > 0});
+        regions_command(scene, coordinator, (struct promotion_event){.op = PROMOTION_PROMOTE, .force = force});
         conditions_await(scene, "PROMOTE", SETTLE_MS, conditions_idle);
     }
     if (node_is_standby(core->myself) && (has_all_slots(scene, regions_of(scene, coordinator)) || (!has_losses && had_all_slots(scene))))
