@@ -81,6 +81,10 @@ bool census_node_has_left(const struct census *c, const struct census_node *n);
 /* Whether the node says that its region is active, or leads a group without regions, although the seed takes it for the standby. */
 bool census_node_is_rival(const struct census_node *n);
 
+/* Whether a standby node answers the tool and not the active region. The second function allows for one that has only just started. */
+bool census_node_is_cut_off(const struct census_node *n);
+bool census_node_stays_cut_off(const struct census_node *n);
+
 /* Whether a node, by its INFO, serves no clients because of a promotion that it cannot rely on. It may refuse CLUSTER NODES. */
 bool census_doubts_promotion(struct slice info);
 

@@ -32,6 +32,19 @@ bool census_node_is_rival(const struct census_node *n)
     return n->is_member && n->row.is_standby && (role.size > 0 ? slice_is(role, "active") : info_text_is(info, "group_role", "master"));
 }
 
+bool census_node_is_cut_off(const struct census_node *n)
+{
+    return n->row.is_standby && n->row.is_failed && n->answered && info_text_is(census_info(n), "region_role", "standby");
+}
+
+bool census_node_stays_cut_off(const struct census_node *n)
+{
+    enum { RECONNECT_S = 10 };
+    const struct slice info = census_info(n);
+
+    return census_node_is_cut_off(n) && !info_text_is(info, "loading", "1") && info_text_number(info, "uptime_in_seconds") >= RECONNECT_S;
+}
+
 bool census_doubts_promotion(struct slice info)
 {
     return info_text_field(info, "region_adoption").size > 0;

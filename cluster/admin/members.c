@@ -222,6 +222,14 @@ enum err operation_remove(const struct operation *op)
 {
     if (census_node_is_rival(op->node))
         return err_set(ERR_INVALID, "%s takes its own region for the active one, and may be serving: stop it first", ADDRESS_OF(op->node));
+    if (census_node_stays_cut_off(op->node)) { /* it takes its master for dead, and refuses to give up what may be the last copy */
+        TRY(forget(op));
+        admin_warn(op->admin,
+                   "%s is running, but is cut off from the active region and has not been emptied: stop it, and empty its data "
+                   "directory",
+                   ADDRESS_OF(op->node));
+        return OK;
+    }
     if (op->node->answered)
         TRY(reset(op));
     TRY(forget(op));

@@ -204,12 +204,12 @@ static bool may_remove(struct draft *d, struct draft_node *n)
 {
     if (!n->is->up && !n->is->failed)
         return draft_hold(d, PLAN_WAIT, n, "Node %s does not answer, but the active region still reaches it.", draft_name(d, n));
-    if (!n->is->up && !d->goal->accepts_risk && most_would_miss_removal(d))
+    if (n->is->failed && !d->goal->accepts_risk && most_would_miss_removal(d))
         return draft_hold(d, PLAN_REFUSED, n,
                           "Most active nodes are down, and would still follow a promotion of %s. Start or remove them first.",
                           draft_name(d, n));
     EACH_SHARD (s, d)
-        if (n->is->up && d->standby_count > 0 && !d->goal->accepts_risk && !is_covered(d, s, n))
+        if (n->is->up && !n->is->failed && d->standby_count > 0 && !d->goal->accepts_risk && !is_covered(d, s, n))
             return false;
     return may_be_emptied(d, n);
 }

@@ -310,6 +310,42 @@ static enum err check_members(const struct reshape *r, const struct census *c)
     return OK;
 }
 
+/* A standby node that was out of reach during an earlier removal may still list the node. */
+static enum err forget_in_standby(struct reshape *r, const struct census *c, const struct census_node *stale)
+{
+    char step[2 * NODE_TABLE_ID_SIZE + 64];
+
+    snprintf(step, sizeof step, "Make the standby region forget the node %s.", stale->row.id);
+    announce_text(r, step);
+    for (const struct census_node *n = c->nodes; n != c->nodes + c->count && !r->arguments->simulate; n++)
+        if (n != stale && n->is_member && n->row.is_standby && n->answered &&
+            ADMIN_ASK(&r->session->admin, &n->endpoint, NULL, "CLUSTER", "FORGET", stale->row.id) != OK &&
+            strstr(err_text(), "Unknown node") == NULL)
+            return ERR_INVALID;
+    return OK;
+}
+
+/* The job follows the active region's list of members, so it never sees a node that only a standby seed lists. */
+static enum err forget_stale_nodes(struct reshape *r, const struct census *by_standby)
+{
+    struct net_endpoint *active = xcalloc(by_standby->count, sizeof *active);
+    struct census_options options = {.seeds = active};
+    struct census *c = NULL;
+    enum err e = OK;
+
+    for (const struct census_node *n = by_standby->nodes; n != by_standby->nodes + by_standby->count; n++)
+        if (n->is_member && n->answered && !n->row.is_standby)
+            active[options.seed_count++] = n->endpoint;
+    if (options.seed_count > 0 && (e = census_take(&r->session->admin, &options, &c)) == OK && (e = census_require_current(c)) == OK)
+        for (size_t i = 0; i < r->leaving_count && e == OK; i++)
+            if (inventory_find(&c->inventory, r->leaving_ids[i]) == INVENTORY_NONE)
+                e = forget_in_standby(r, by_standby, &by_standby->nodes[inventory_find(&by_standby->inventory, r->leaving_ids[i])]);
+    if (c != NULL)
+        census_free(c);
+    free(active);
+    return e;
+}
+
 static enum err change_cluster(struct reshape *r, const struct census *c, const struct census_options *options)
 {
     struct pursuit p = {
@@ -324,6 +360,8 @@ static enum err change_cluster(struct reshape *r, const struct census *c, const 
     } else if (r->replaces && r->leaving_count > 0) {
         memcpy(r->shard_of, r->leaving_ids[0], sizeof r->shard_of);
     }
+    if (c->nodes[c->seed].row.is_standby && r->leaving_count > 0 && !r->replaces)
+        TRY(forget_stale_nodes(r, c));
     p.census.slot_bytes = true;
     return pursue(&r->session->admin, &p);
 }

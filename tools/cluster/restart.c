@@ -94,12 +94,6 @@ static enum err run_command(const struct admin *a, const char *command, const ch
     return status == 0 ? OK : err_set(ERR_INVALID, "the command for %s ended with status %d", address, WEXITSTATUS(status));
 }
 
-/* A standby node that answers the tool and not the active region. It cannot catch up, so nobody waits for that. */
-static bool is_cut_off(const struct census_node *n)
-{
-    return n->row.is_standby && n->row.is_failed && n->answered && info_text_is(census_info(n), "region_role", "standby");
-}
-
 /* The node is found by its ID, because it may return at another address. */
 static enum err check_return(const struct restart *r, const struct census *before, size_t node)
 {
@@ -120,7 +114,7 @@ static enum err check_return(const struct restart *r, const struct census *befor
                     found != INVENTORY_NONE ? c->nodes[found].problem : "its ID is not listed");
     else if (restart_record_is_due(&r->record, &c->nodes[found]))
         e = err_set(ERR_AGAIN, "%s is still the same process after the command", NET_ENDPOINT_TEXT(&old->endpoint));
-    else if (is_cut_off(old) && info_text_is(census_info(&c->nodes[found]), "loading", "1"))
+    else if (census_node_is_cut_off(old) && info_text_is(census_info(&c->nodes[found]), "loading", "1"))
         e = err_set(ERR_AGAIN, "%s is loading its data", NET_ENDPOINT_TEXT(&old->endpoint));
     census_free(c);
     return e;
@@ -138,7 +132,7 @@ static enum err restart_node(void *context, const struct census *c, size_t node)
     if (e != OK && e != ERR_CLOSED)
         restart_record_note_failure(&r->record, &c->nodes[node]);
     TRY(e);
-    if (!is_cut_off(&c->nodes[node]))
+    if (!census_node_is_cut_off(&c->nodes[node]))
         buf_append_format(&r->restarted, "%s,", c->nodes[node].row.id);
     while ((e = check_return(r, c, node)) == ERR_AGAIN)
         TRY(waiter_pause(&w, "%s", err_text()));
@@ -160,8 +154,9 @@ static enum err aim(void *context, const struct census *c, struct plan_goal *goa
         if (!census_node_is_in(n, r->arguments->region))
             continue;
         if (info_text_lists(buf_slice(&r->restarted), n->row.id))
-            goal->wishes[i].has_restarted = true;
-        else if (restart_record_is_due(&r->record, n) && n->row.is_standby && (!n->answered || n->row.is_failed) && !is_cut_off(n))
+            goal->wishes[i].has_restarted = !census_node_stays_cut_off(n); /* then it cannot catch up */
+        else if (restart_record_is_due(&r->record, n) && n->row.is_standby && (!n->answered || n->row.is_failed) &&
+                 !census_node_is_cut_off(n))
             r->skipped++;
         else
             goal->wishes[i].restarts = restart_record_is_due(&r->record, n);

@@ -91,6 +91,33 @@ def _() -> None:
         equal(restart(r.nodes, "--region", "west", "--start-over", status=1), [])
 
 
+@test("restart goes on with the other standby nodes if one cannot reach the active region after its restart", seconds=240)
+def _() -> None:
+    with RegionCluster(shards=1, copies=2) as r:
+        r.wait_caught_up()
+
+        def restart_behind_cut(address: str, _command: str) -> None:
+            r.cut_off([node for node in r.west if node.address == address])
+        with contextlib.closing(RemoteShell(temporary_folder(), restart_behind_cut)) as shell:
+            tool("restart", r.east[0].address, "--region", "west", "--command", f"{shell.program} $CAIRN_NODE_ADDRESS")
+        equal([must(node, "CONFIG", "GET", "masteruser")[1] for node in r.west], [b"cut", b"cut"], "both have restarted")
+
+
+@test("remove forgets a running standby that is cut off from the active region, and says that it has kept its data", seconds=240)
+def _() -> None:
+    with RegionCluster(shards=1, copies=2) as r:
+        write_keys(r.east[:1])
+        r.wait_caught_up()
+        r.cut_off(r.west)
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "0", 60, "the standby is out of reach")
+        done = run("remove", r.east[0].address, "--region", "west")
+        true(done.returncode == 0, done.stdout + done.stderr)
+        for node in r.west:
+            says(done.stderr, f"{node.address} is running, but is cut off")
+        equal(standby_ids(r.east[0]), set())
+        expect_keys(r.east[:1], 1)
+
+
 @test("a cluster is created with a standby, and both regions grow, change their nodes and settings, and shrink", seconds=600)
 def _() -> None:
     with machines(cluster=True) as start:
