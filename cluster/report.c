@@ -320,23 +320,15 @@ msec_t report_standby_silence_ms(const struct cluster *c)
     return longest_ms;
 }
 
-msec_t report_standby_majority_silence_ms(const struct cluster *c)
+void report_standby_answers(const struct cluster *c, void *context, void (*visit)(void *context, const char *id, msec_t silence_ms))
 {
-    msec_t longest_ms = 0;
-    unsigned answering = 0;
-
-    if (c->standby_count == 0)
-        return c->region->expected.exists ? -1 : REPORT_NO_STANDBY;
-    for (size_t i = 0; i < c->node_count; i++) {
+    for (size_t i = 0; i < c->node_count && c->standby_count > 0; i++) {
         const struct node *n = c->nodes[i];
+        const msec_t silence_ms = c->now - n->answered;
 
-        if (!node_is_standby(n) || !answers_in_generation(c, n) || c->now - n->answered > c->config.node_timeout_ms)
-            continue;
-        answering++;
-        if (c->now - n->answered > longest_ms)
-            longest_ms = c->now - n->answered;
+        if (node_is_standby(n))
+            visit(context, n->id, answers_in_generation(c, n) && silence_ms <= c->config.node_timeout_ms ? silence_ms : -1);
     }
-    return 2 * answering > c->standby_count ? longest_ms : -1;
 }
 
 /* The witness of a group is a master without slots. */

@@ -115,9 +115,8 @@ unsigned report_reachable_standby_nodes(const struct cluster *c);
  */
 msec_t report_standby_silence_ms(const struct cluster *c);
 
-/* The same for a majority of the standby nodes, without which the others are promoted only by force. */
-enum { REPORT_NO_STANDBY = -2 }; /* none is known to exist */
-msec_t report_standby_majority_silence_ms(const struct cluster *c);
+/* The same for each known standby node. */
+void report_standby_answers(const struct cluster *c, void *context, void (*visit)(void *context, const char *id, msec_t silence_ms));
 
 /*
  * Every other node of this shard in the active region has answered within so many milliseconds, and has the same master as this one.

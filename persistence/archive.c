@@ -254,7 +254,7 @@ enum err archive_begin(struct vfs *vfs, const char *dir, const struct archive_ru
     of_run.generation = ARCHIVE_GENERATION;
     of_run.first = r->begun;
     of_run.clean = false;
-    strcpy(of_run.boot, ARCHIVE_BOOT_NOTED);
+    strcpy(of_run.boot, ARCHIVE_BOOT_RECORDED);
     TRY(history_save(vfs, path, &of_run));
     return archive_save(vfs, dir, r);
 }

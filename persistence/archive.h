@@ -30,8 +30,12 @@ enum { ARCHIVE_NAME_BYTES = HISTORY_ID_BYTES + 1 + 20, ARCHIVE_GENERATION = 1, A
 #define ARCHIVE_STOPPED_FILE "stopped"
 #define ARCHIVE_REPLACED_FILE "replaced"
 #define ARCHIVE_UNARCHIVED_FILE "unarchived"
-/* As the `boot` of a run's history, this says that the run has notes from its first round on. Versions before 0.9 leave that line empty. */
+/*
+ * As the `boot` of a run's history, these say that the run has notes from its first round on. The second one also promises a standby
+ * record if its master has a region. Versions before 0.9 leave that line empty.
+ */
 #define ARCHIVE_BOOT_NOTED "noted"
+#define ARCHIVE_BOOT_RECORDED "recorded"
 
 struct archive_run {
     char replid[HISTORY_ID_BYTES + 1];

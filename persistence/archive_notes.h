@@ -51,7 +51,10 @@ struct archive_generation {
     msec_t confirmed_ms;
 };
 
-/* A master that cannot rule out a standby records this time, which voids no promotion. Version 0.8 recorded 0, even after a removal. */
+/*
+ * A master that cannot rule out a standby has this time, which voids no promotion. Version 0.8 recorded 0, even after a removal. It is
+ * saved in the run's standby record, so that version 0.8 can still read the notes.
+ */
 enum { ARCHIVE_CONFIRMED_NEVER = 1 };
 
 /* Zeroed is empty. */

@@ -161,3 +161,15 @@ const char *answer_info(const struct answer *r, const char *name)
             return line + size + 1;
     return "";
 }
+
+bool answer_info_is(const struct answer *r, const char *name, const char *value)
+{
+    const char *text = answer_info(r, name);
+
+    return strcspn(text, "\r") == strlen(value) && strncmp(text, value, strlen(value)) == 0;
+}
+
+long long answer_info_number(const struct answer *r, const char *name)
+{
+    return strtoll(answer_info(r, name), NULL, 10);
+}

@@ -42,5 +42,7 @@ const struct answer *answer_field(const struct answer *r, const char *name);
 
 /* The text after "name:" in a reply to INFO, up to the end of the reply; "" if there is no such field. */
 const char *answer_info(const struct answer *r, const char *name);
+bool answer_info_is(const struct answer *r, const char *name, const char *value);
+long long answer_info_number(const struct answer *r, const char *name); /* 0 if there is no such field */
 
 #endif

@@ -10,6 +10,7 @@
 #define CAIRN_PERSISTENCE_TIMELINE_CATALOG_H
 
 #include "persistence/archive_notes.h"
+#include "persistence/timeline/standby_record.h"
 #include "persistence/timeline/stored.h"
 
 #define CATALOG_NONE SIZE_MAX
@@ -18,6 +19,12 @@ enum { CATALOG_OWNER_ID_BYTES = 8 };
 enum { CATALOG_SILENCE_MS_MAX = 30000 }; /* beyond its archive-interval, for a master that still runs */
 enum { CATALOG_OVERDUE_MS = 15000 };     /* beyond its archive-interval, until a master is suspected to have stopped archiving */
 enum { CATALOG_SUCCESSOR_MS = 10000 };   /* the time that a new master or owner of a slot gets to archive, which it does at once */
+
+/* A time in which another region may have been active without archiving here (standby_contact.h). It lasts to the generation's end. */
+struct catalog_doubt {
+    msec_t from_ms;     /* 0: there is none */
+    const char *damage; /* why a record cannot be read that might shorten it; NULL: there is none */
+};
 
 struct catalog_history {
     char replid[HISTORY_ID_BYTES + 1];
@@ -32,8 +39,8 @@ struct catalog_history {
     const struct catalog_run *last_run; /* NULL: none of it is archived */
     const char *group_id;               /* of the replica group that wrote it; NULL: none */
     struct archive_generation generation;
+    struct catalog_doubt doubt;
     msec_t superseded_ms; /* when another region became active (generations.h); 0: never */
-    msec_t doubtful_ms;   /* from then on, another region may have been active (standby_contact.h); 0: never */
     bool discarded;       /* it belongs to a promotion that the replaced region has survived (discarded.h) */
     size_t original;      /* if it belongs to a copy of a cluster: a history of the original (copies.h); CATALOG_NONE */
     size_t side;          /* the same number for all histories of one such copy; 0: it is none */
@@ -57,6 +64,9 @@ struct catalog_run {
     bool replaced;   /* another node has recorded that its master has a successor. It is read only if no successor is known */
     bool unarchived; /* another master has recorded that its master serves on without archiving (unarchived.h) */
     struct archive_notes notes;
+    struct standby_record standby;
+    bool lost_standby;                 /* that record is damaged or missing, although its master keeps one */
+    char *standby_damage;              /* why it cannot be read; NULL: it can, or there is none */
     msec_t *moved_ms;                  /* by slot: the last sign of a move in the frames from before the notes begin; NULL: there is none */
     msec_t moves_from_ms, moves_to_ms; /* outside this time, its shard had the slots with which the notes begin */
     msec_t removed_ms;                 /* from then on, the cluster has gone on without its master (removed.h); 0: never */
@@ -93,16 +103,12 @@ struct catalog_backup {
 
 enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT, CATALOG_DISCARDED };
 
-#define CATALOG_NAME_THAT_NODE "name that node with -h and -p, or with --source if those name the target"
+enum { CATALOG_REASON_SIZE = 512 };
 
-/* Why a standby that is running and cannot be asked may have been promoted. */
-enum catalog_suspicion { CATALOG_PROMOTION_CERTAIN, CATALOG_ACTIVE_REGION_GONE, CATALOG_STANDBY_CUT_OFF };
-
-/* A region that has become active, and of which the repository has nothing. Only asking the nodes shows it. */
+/* A region that has become active, or may have, and of which the repository has nothing. Only asking the nodes shows it. */
 struct catalog_promotion {
-    char at[MANIFEST_ADDRESS_MAX]; /* the address of one of its nodes; "": none is known */
-    msec_t since_ms;               /* later moments may lack its writes; INT64_MAX: only the end of the archive does */
-    enum catalog_suspicion suspicion;
+    char reason[CATALOG_REASON_SIZE]; /* for the operator; "": there is no such region */
+    msec_t since_ms;                  /* later moments may lack its writes; INT64_MAX: only the end of the archive does */
 };
 
 struct catalog_owner {

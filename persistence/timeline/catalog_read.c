@@ -13,6 +13,7 @@
 #include "persistence/timeline/peers.h"
 #include "persistence/timeline/removed.h"
 #include "persistence/timeline/stale.h"
+#include "persistence/timeline/standby_contact.h"
 #include "persistence/timeline/unarchived.h"
 #include "persistence/wal_reader.h"
 
@@ -148,6 +149,18 @@ static enum err backups_read(struct catalog *c)
 
 /* ---- Runs ---- */
 
+/* The loss of this record matters only for some moments, so the run stays usable. A master may also have stopped before it wrote one. */
+static void standby_read(const struct catalog *c, struct catalog_run *r, const struct history *h)
+{
+    if (r->notes.generation.number == 0)
+        return;
+    if (standby_record_load(c->vfs, c->log_dir, &r->run, &r->standby) != OK)
+        r->standby_damage = error_copy();
+    r->lost_standby = r->standby_damage != NULL || (!standby_record_exists(&r->standby) && strcmp(h->boot, ARCHIVE_BOOT_RECORDED) == 0);
+    if (r->notes.generation.confirmed_ms == 0 && (r->standby.is_unconfirmed || r->lost_standby))
+        r->notes.generation.confirmed_ms = ARCHIVE_CONFIRMED_NEVER;
+}
+
 static enum err run_read(struct catalog *c, struct catalog_run *r)
 {
     char path[VFS_PATH_MAX];
@@ -166,7 +179,8 @@ static enum err run_read(struct catalog *c, struct catalog_run *r)
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
     r->noted = e == OK;
-    r->lost_notes = !r->noted && strcmp(h.boot, ARCHIVE_BOOT_NOTED) == 0;
+    r->lost_notes = !r->noted && (strcmp(h.boot, ARCHIVE_BOOT_NOTED) == 0 || strcmp(h.boot, ARCHIVE_BOOT_RECORDED) == 0);
+    standby_read(c, r, &h);
     r->history = histories_add(c, &h, true);
     own = &c->histories[r->history];
     history_seen(own, r->noted ? r->notes.started_ms : r->run.reached_ms, r->run.reached_ms);
@@ -233,7 +247,7 @@ static void runs_read(struct catalog *c)
 }
 
 /*
- * For runs without ARCHIVE_BOOT_NOTED. Only the first version with an archive wrote no notes. It recorded no settings either, and had
+ * For runs whose history has no `boot`. Only the first version with an archive wrote no notes. It recorded no settings either, and had
  * neither groups nor regions. A master with that version may have succeeded a later one during an upgrade.
  */
 static bool must_have_notes(const struct catalog *c, const struct catalog_run *r)
@@ -485,6 +499,7 @@ enum err catalog_read_with(struct stored r, struct catalog_options o, struct cat
     stale_find(c);
     if (c->log_damage == NULL && unarchived_read(c) != OK)
         c->log_damage = error_copy();
+    standby_contact_find_doubts(c);
     if (o.ignored_generation != 0 && !has_discarded(c, o.ignored_generation)) {
         catalog_free(c);
         return err_set(ERR_INVALID, "the repository shows no promotion that began generation %" PRIu64, o.ignored_generation);
@@ -504,6 +519,8 @@ void catalog_free(struct catalog *c)
     }
     for (size_t i = 0; i < c->run_count; i++) {
         archive_notes_free(&c->runs[i].notes);
+        standby_record_fini(&c->runs[i].standby);
+        free(c->runs[i].standby_damage);
         free(c->runs[i].moved_ms);
     }
     for (size_t i = 0; i < c->history_count; i++)

@@ -34,7 +34,11 @@ static bool is_later_base(const struct catalog *c, const struct catalog_backup *
 
 static void moments_collect(const struct catalog *c, size_t owner, struct buf *out)
 {
+    const struct catalog_promotion *promotion = &c->owners[owner].unrecorded;
+
     moment_add(out, c->owners[owner].seen_ms + 1);
+    if (promotion->reason[0] != '\0' && promotion->since_ms < c->owners[owner].seen_ms)
+        moment_add(out, promotion->since_ms + 1);
     for (size_t i = 0; i < c->backup_count; i++)
         if (c->backups[i].owner == owner || is_later_base(c, &c->backups[i], owner)) {
             moment_add(out, c->backups[i].manifest.time_ms);
@@ -57,7 +61,7 @@ static void moments_collect(const struct catalog *c, size_t owner, struct buf *o
             moment_add(out, catalog_began_ms(&c->histories[h]));
         }
         moment_add(out, r->run.reached_ms + 1);
-        moment_add(out, c->histories[r->history].doubtful_ms);
+        moment_add(out, c->histories[r->history].doubt.from_ms);
         if (c->histories[r->history].superseded_ms != 0)
             moment_add(out, c->histories[r->history].superseded_ms);
         for (size_t k = 0; k < r->notes.changes.count; k++) {

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "persistence/timeline/ranges.h"
 #include "persistence/timeline/stale.h"
+#include "persistence/timeline/standby_contact.h"
 
 #include <stdlib.h>
 
@@ -73,27 +74,47 @@ static void order(const struct catalog *c, const struct catalog_backup *b, struc
     free(ranks);
 }
 
-enum err salvage_find(const struct catalog *c, size_t owner, const struct question *q, struct salvage *out)
+/* Only a backup that may lag, or one of a region that may have been replaced, can lack its own moment. */
+static bool may_lack_own_moment(const struct catalog *c, size_t owner, const struct catalog_backup *b)
+{
+    return b->may_lag || standby_contact_doubt_at(c, owner, b->manifest.time_ms) != NULL;
+}
+
+/* Returns whether some slots have never been complete. */
+static bool go_back(const struct catalog *c, size_t owner, struct question q, struct salvage *out)
 {
     struct judge *judge = judge_new(c, owner);
-    struct question earlier = {.backup = q->backup};
+    struct question earlier = {.backup = q.backup, .ignores_doubts = q.ignores_doubts};
     msec_t *moments;
     bool left;
 
     memset(out, 0, sizeof *out);
-    left = take_complete(judge, q, out);
+    left = take_complete(judge, &q, out);
     for (size_t i = ranges_moments(c, owner, &moments); left && i-- > 0;) {
-        if (moments[i] > q->until.time_ms)
+        if (moments[i] > q.until.time_ms)
             continue;
         earlier.until = until_time(moments[i] - 1);
-        if (moments[i] <= stale_first_ms(earlier.backup)) /* only a backup that may lag can lack its own moment */
-            earlier.backup = earlier.backup->may_lag ? sources_backup_before(c, owner, &earlier.until, 0) : NULL;
+        if (moments[i] <= stale_first_ms(earlier.backup))
+            earlier.backup = may_lack_own_moment(c, owner, earlier.backup) ? sources_backup_before(c, owner, &earlier.until, 0) : NULL;
         if (earlier.backup == NULL)
             break;
         left = take_complete(judge, &earlier, out);
     }
     free(moments);
     judge_free(judge);
+    return left;
+}
+
+enum err salvage_find(const struct catalog *c, size_t owner, const struct question *q, struct salvage *out)
+{
+    struct question trusting = *q;
+    bool left = go_back(c, owner, *q, out);
+
+    if (left && standby_contact_doubt_at(c, owner, q->backup->manifest.time_ms) != NULL) { /* every backup is in doubt */
+        sources_free(&out->sources);
+        trusting.ignores_doubts = true;
+        left = go_back(c, owner, trusting, out);
+    }
     if (left) {
         sources_free(&out->sources);
         return err_set(ERR_NOT_FOUND, "no earlier moment of %s can be restored either", c->owners[owner].id);

@@ -29,8 +29,6 @@
 #include "persistence/archive_notes.h"
 
 #define SETTINGS_PATH "log/settings"
-#define SETTINGS_STANDBY_NODE "standby-node "
-#define SETTINGS_STANDBY_NODE_TLS "standby-node-tls "
 
 enum { SETTINGS_GROUP_ID_SIZE = 41, SETTINGS_GROUP_NAME_SIZE = 65, SETTINGS_REGION_SIZE = 27 };
 

@@ -12,6 +12,7 @@
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/outbid.h"
 #include "persistence/timeline/stale.h"
+#include "persistence/timeline/standby_contact.h"
 #include "persistence/timeline/takeover.h"
 #include "persistence/timeline/way.h"
 
@@ -397,37 +398,30 @@ static void promotion_check(struct judge *j, const struct question *q)
 {
     const struct catalog_promotion *p = &j->catalog->owners[j->owner].unrecorded;
 
-    if (p->at[0] == '\0' || (!q->is_last && q->until.time_ms <= p->since_ms))
+    if (p->reason[0] == '\0' || (!q->is_last && q->until.time_ms <= p->since_ms))
         return;
     for (unsigned slot = 0; slot < SLOTS; slot++)
-        if (p->suspicion != CATALOG_PROMOTION_CERTAIN)
-            lack_add(j->lacks, slot, LACK_HANDOVER,
-                     "the active region %s, and the node at %s needs a password or TLS, or does not reply. If the standby has been "
-                     "promoted, its writes are not restored. To find out, " CATALOG_NAME_THAT_NODE,
-                     p->suspicion == CATALOG_ACTIVE_REGION_GONE ? "is gone" : "had lost contact with its standby by then", p->at);
-        else
-            lack_add(j->lacks, slot, LACK_HANDOVER,
-                     "the master at %s is running and has not archived here since its region became active, so its writes are not "
-                     "restored. Use that region's repository, or give it a working archive-repository and take a backup",
-                     p->at);
+        lack_add(j->lacks, slot, LACK_HANDOVER, "%s", p->reason);
 }
 
 static void doubts_check(struct judge *j, msec_t time_ms)
 {
-    const struct catalog *c = j->catalog;
+    const struct catalog_doubt *doubt = standby_contact_doubt_at(j->catalog, j->owner, time_ms);
     char time[TIMESTAMP_TEXT_MAX];
 
-    for (const struct catalog_history *h = c->histories; h != c->histories + c->history_count; h++) {
-        if (h->owner != j->owner || h->doubtful_ms == 0 || time_ms < h->doubtful_ms || generations_superseded(h, time_ms))
-            continue;
-        (void)timestamp_format(h->doubtful_ms - 1, time);
-        for (unsigned slot = 0; slot < SLOTS; slot++)
+    if (doubt == NULL)
+        return;
+    (void)timestamp_format(doubt->from_ms - 1, time);
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (doubt->damage != NULL)
+            lack_add(j->lacks, slot, LACK_HANDOVER, "the standby may have been promoted after %s UTC without archiving here (%s)", time,
+                     doubt->damage);
+        else
             lack_add(j->lacks, slot, LACK_HANDOVER,
                      "the regions lost contact at %s UTC. The standby was promoted some time later and did not archive here, so its "
                      "writes are not restored. Later moments are in that region's repository. "
                      "For earlier ones, name one of its masters in the restore",
                      time);
-    }
 }
 
 bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
@@ -441,7 +435,7 @@ bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
         handovers_check(j, q->backup, &out->sources);
     if (out->lacks.first == LACK_NONE)
         promotion_check(j, q);
-    if (out->lacks.first == LACK_NONE)
+    if (out->lacks.first == LACK_NONE && !q->ignores_doubts)
         doubts_check(j, q->until.time_ms);
     if (out->lacks.first == LACK_NONE)
         return true;

@@ -25,6 +25,8 @@ struct question {
     /* Asks only for the changes that were made at the moment, not for those that lead there. The backup may then be NULL. */
     bool log_only;
     bool is_last; /* the moment stands for all writes so far, so writes that are known to have followed it are missing too */
+    /* Accepts the data of a region although the other one may have been active by then. The caller deals with that itself. */
+    bool ignores_doubts;
 };
 
 struct verdict {

@@ -35,6 +35,7 @@
 #include "server/snapshot/origin.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshots.h"
+#include "server/snapshot/standby_watch.h"
 
 void cluster_obey_save(struct cluster_service *s, struct slice text)
 {
@@ -114,7 +115,7 @@ void cluster_obey_contact(struct cluster_service *s)
     if (region_standby_is_unknown(region))
         slot_record_standby_unknown(record);
     slot_record_standby(record, region_may_have_standby(region), report_standby_silence_ms(s->core));
-    slot_record_standby_contact(record, region.standby ? -1 : report_standby_majority_silence_ms(s->core));
+    standby_watch_look(snapshots_standby_watch(node_snapshots(s->node)), s->core);
 }
 
 void cluster_obey_shard(struct cluster_service *s)

@@ -21,6 +21,7 @@
 #include "server/replication/state/repl_archived.h"
 #include "server/snapshot/archiver_priv.h"
 #include "server/snapshot/overdue.h"
+#include "server/snapshot/standby_watch.h"
 #include "server/stat/watch.h"
 
 #include <inttypes.h>
@@ -314,6 +315,8 @@ static void step_down(struct archiver *a, const char *path)
 
     a->notes.stepped_down = true;
     a->notes_saved = false;
+    if (archiver_save_successor(a, &run, NULL) != OK) /* archiver_watch_master tries again */
+        log_event(LOG_WARNING, "archive_failed error=\"cannot record the other region's takeover: %s\"", err_text());
     if ((!log_has_run(a, &(lsn_t){0}) || round_run(a, path) != OK) && archiver_save_notes(a, &run) != OK)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
@@ -352,9 +355,15 @@ static uint64_t resyncs(const struct archiver *a)
     return watch_gauge(node_watch(a->node), "resyncs");
 }
 
+static uint64_t standby_changes(const struct archiver *a)
+{
+    return standby_watch_changes(snapshots_standby_watch(node_snapshots(a->node)));
+}
+
 /*
  * A change of slots is archived at the next look: until then no restore knows who owns them. So is a new member of a group, and any replica
  * after a full sync or a rewind: it could not archive the log from before that if it took over.
+ * A standby node that falls silent may be promoted, so that is recorded at once too.
  */
 static bool is_due(const struct archiver *a)
 {
@@ -365,6 +374,7 @@ static bool is_due(const struct archiver *a)
     if (a->error[0] != '\0')
         return waited_ms >= RETRY_MS;
     return slot_record_has_news(record_of(a)) || group_members(a) != a->members || resyncs(a) != a->resyncs ||
+           standby_changes(a) != a->standby_changes ||
            (a->run.replid[0] != '\0' && wal_tail(node_wal(a->node)) - a->run.reached > PART_BYTES);
 }
 
@@ -427,6 +437,7 @@ static void look(struct archiver *a, bool at_once)
         a->tried_ms = clock_steady_ms();
         a->members = group_members(a);
         a->resyncs = resyncs(a);
+        a->standby_changes = standby_changes(a);
         err_clear();
         e = round_run(a, repository);
         if (e == ERR_AGAIN)

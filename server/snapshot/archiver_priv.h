@@ -40,7 +40,8 @@ struct archiver {
     bool notes_saved;
     bool is_in_gap;                          /* a gap has been reported, and no round has succeeded since */
     bool has_news;                           /* for the audit: the run or its notes have changed since the last complete round */
-    struct standby_record standby;           /* what the run's folder has; an empty region: nothing */
+    struct standby_record standby;           /* what the run's folder has */
+    bool is_standby_lost;                    /* or had, before it was damaged, removed or set back */
     struct archive_run saved_run;            /* the text that this repository had last; replid "": none */
     struct archive_run left_run;             /* the same when archiving was turned off, until the repository knows that */
     msec_t left_ms;                          /* when it was turned off, by the steady clock */
@@ -55,6 +56,7 @@ struct archiver {
     msec_t tried_ms;
     uint64_t members; /* of its group, at that time: a digest of their ids */
     uint64_t resyncs; /* of its replicas, by that time */
+    uint64_t standby_changes;
     /* Under lock */
     pthread_mutex_t lock;
     pthread_cond_t on_finished;
@@ -92,8 +94,14 @@ void archiver_watch_master(struct archiver *a, const char *repository);
 /* Reads the record of a run that the archiver takes. */
 enum err archiver_load_standby(struct archiver *a, const struct archive_run *run) WARN_UNUSED;
 
+/* Notes whether the repository still has the record of a->run. */
+void archiver_notice_standby_loss(struct archiver *a);
+
 /* Saves the record of a->run if it has changed. Call this before the run's text gets the time of this round. */
 enum err archiver_save_standby(struct archiver *a) WARN_UNUSED;
+
+/* On a standby node, records that the other region has gone on from a run of an earlier generation. followed: its history, or NULL. */
+enum err archiver_save_successor(struct archiver *a, const struct archive_run *run, const struct history *followed) WARN_UNUSED;
 
 /* ---- archiver_term.c ---- */
 
@@ -118,8 +126,8 @@ enum err archiver_take_run(struct archiver *a, const struct history *h) WARN_UNU
 enum err archiver_take_run_of_term(struct archiver *a, const struct archiver_term *term) WARN_UNUSED;
 
 /*
- * Gives up the run if it was removed from the repository, because its next text would name files that do not exist. If only its notes are
- * lost or outdated there, they are saved again.
+ * Gives up the run if it was removed from the repository, because its next text would name files that do not exist. If only its notes or
+ * its standby record are lost or outdated there, they are saved again.
  */
 enum err archiver_notice_loss(struct archiver *a) WARN_UNUSED;
 

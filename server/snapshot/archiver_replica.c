@@ -53,6 +53,7 @@ static enum err check_takeover(struct archiver *a, const struct history *h, cons
         log_event(LOG_WARNING, "archive_not_restorable reason=\"this node's master has taken over, and has not archived here\"");
         TRY(archive_save_replacement(a->place.vfs, a->place.dir, &run));
     }
+    TRY(archiver_save_successor(a, &run, h));
     return ERR_AGAIN;
 }
 

@@ -146,7 +146,7 @@ static void generation_add(struct archiver *a)
         a->notes.generation = (struct archive_generation){.number = generation.number, .since_ms = generation.since_ms};
         a->notes_saved = false;
     }
-    if (confirmed_ms > a->notes.generation.confirmed_ms) {
+    if (confirmed_ms > ARCHIVE_CONFIRMED_NEVER && confirmed_ms > a->notes.generation.confirmed_ms) {
         a->notes.generation.confirmed_ms = confirmed_ms;
         a->notes_saved = false;
     }
@@ -302,6 +302,8 @@ enum err archiver_notice_loss(struct archiver *a)
              there.stepped_down != a->notes.stepped_down)
         a->notes_saved = false;
     archive_notes_free(&there);
+    if (a->run.replid[0] != '\0')
+        archiver_notice_standby_loss(a);
     return OK;
 }
 

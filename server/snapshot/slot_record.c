@@ -16,7 +16,6 @@
 #include "base/hash.h"
 #include "cluster/report.h"
 #include "cluster/routing.h"
-#include "persistence/timeline/standby_record.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -39,8 +38,6 @@ struct slot_record {
     struct archive_generation generation;
     struct buf standby_nodes; /* struct routing_node */
     bool has_standby, standby_is_reached, is_first_master;
-    bool standby_is_heard;   /* or there is none */
-    msec_t standby_heard_ms; /* when most of it had last answered; 0: not to this process in this generation */
     msec_t confirmed_ms;
     msec_t disputed_ms; /* by the steady clock; 0: there is no dispute */
     uint64_t standby_returns;
@@ -318,8 +315,7 @@ void slot_record_set_generation(struct slot_record *r, uint64_t number)
     pthread_mutex_lock(&r->lock);
     if (number != r->generation.number) {
         r->generation = (struct archive_generation){.number = number, .since_ms = vfs_posix()->now_ms(vfs_posix()->context)};
-        r->confirmed_ms = r->disputed_ms = r->standby_heard_ms = 0;
-        r->standby_is_heard = false;
+        r->confirmed_ms = r->disputed_ms = 0;
         r->news = true;
     }
     pthread_mutex_unlock(&r->lock);
@@ -357,28 +353,6 @@ void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence
     if (r->generation.confirmed_ms < r->confirmed_ms)
         r->generation.confirmed_ms = r->confirmed_ms;
     pthread_mutex_unlock(&r->lock);
-}
-
-void slot_record_standby_contact(struct slot_record *r, msec_t silence_ms)
-{
-    const bool is_heard = silence_ms >= 0 || silence_ms == REPORT_NO_STANDBY;
-
-    pthread_mutex_lock(&r->lock);
-    r->news |= r->generation.number != 0 && r->standby_is_heard != is_heard;
-    r->standby_is_heard = is_heard;
-    if (silence_ms >= 0)
-        r->standby_heard_ms = clock_ms(CLOCK_REALTIME) - silence_ms;
-    pthread_mutex_unlock(&r->lock);
-}
-
-msec_t slot_record_standby_heard_ms(struct slot_record *r)
-{
-    msec_t heard_ms;
-
-    pthread_mutex_lock(&r->lock);
-    heard_ms = r->standby_is_heard ? STANDBY_IN_CONTACT : r->standby_heard_ms;
-    pthread_mutex_unlock(&r->lock);
-    return heard_ms;
 }
 
 void slot_record_standby_unknown(struct slot_record *r)

@@ -30,10 +30,6 @@ void slot_record_standby(struct slot_record *r, bool has_standby, msec_t silence
 /* This node knows no standby node, but cannot rule out that there is one. */
 void slot_record_standby_unknown(struct slot_record *r);
 
-/* Reports report_standby_majority_silence_ms at each tick. The result is the `heard_ms` of a struct standby_record. */
-void slot_record_standby_contact(struct slot_record *r, msec_t silence_ms);
-msec_t slot_record_standby_heard_ms(struct slot_record *r);
-
 /* Appends a struct routing_node for each standby node of a cluster. */
 void slot_record_standby_nodes(struct slot_record *r, struct buf *out);
 

@@ -9,7 +9,6 @@
 #include "base/folder.h"
 #include "base/hash.h"
 #include "cluster/model/step.h"
-#include "cluster/routing.h"
 #include "engine/set/copy/image.h"
 #include "engine/set/set.h"
 #include "engine/store/damage.h"
@@ -28,6 +27,7 @@
 #include "server/replication/sync/repl_sync.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshots.h"
+#include "server/snapshot/standby_watch.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -226,37 +226,13 @@ static void generation_append(struct node *n, struct buf *text)
         buf_append_str(text, "standby removed\n");
 }
 
-static void address_append(struct buf *text, const char *prefix, const char *host, unsigned port)
+static void standby_nodes_append(struct node *n, struct buf *text)
 {
-    if (host[0] != '\0' && port != 0 && text->size < SETTINGS_BYTES_ENOUGH)
-        buf_append_format(text, "%s%s:%u\n", prefix, host, port);
-}
+    struct standby_nodes nodes = {};
 
-/* After the loss of this region, only these addresses lead to the masters that have gone on. */
-void snapshot_files_append_standby_nodes(struct node *n, struct buf *text)
-{
-    struct group_view view = {.node_count = 0};
-    struct buf nodes = {0};
-
-    if (node_is_group(n))
-        group_view_get(n, &view);
-    for (const struct group_view_node *p = view.nodes; p < view.nodes + view.node_count; p++) {
-        const bool has_ports = p->port != 0 || p->tls_port != 0;
-
-        if (!p->standby || p->witness)
-            continue;
-        address_append(text, SETTINGS_STANDBY_NODE, p->host, has_ports ? p->port : p->listed_port);
-        address_append(text, SETTINGS_STANDBY_NODE_TLS, p->host, has_ports ? p->tls_port : p->listed_port);
-    }
-    slot_record_standby_nodes(snapshots_slot_record(node_snapshots(n)), &nodes);
-    for (size_t at = 0; at < nodes.size; at += sizeof(struct routing_node)) {
-        struct routing_node p;
-
-        memcpy(&p, nodes.data + at, sizeof p);
-        address_append(text, SETTINGS_STANDBY_NODE, p.ip, p.port);
-        address_append(text, SETTINGS_STANDBY_NODE_TLS, p.ip, p.tls_port);
-    }
-    buf_free(&nodes);
+    (void)standby_watch_list(n, &nodes);
+    standby_nodes_format_settings(&nodes, SETTINGS_BYTES_ENOUGH, text);
+    standby_nodes_fini(&nodes);
 }
 
 /* The mode belongs to the shard, and may be on although this node's directive is not. */
@@ -293,7 +269,7 @@ static enum err write_settings(struct node *n, const struct snapshot_files *f, c
     if (region.name[0] != '\0')
         buf_append_format(&text, "region %s\n", region.name);
     repl_append_neighbours(node_replication(n), "neighbour ", SETTINGS_BYTES_ENOUGH, &text);
-    snapshot_files_append_standby_nodes(n, &text);
+    standby_nodes_append(n, &text);
     e = atomic_file_write(vfs_posix(), log->dir, "settings", buf_slice(&text));
     buf_free(&text);
     return e;

@@ -51,9 +51,6 @@ enum err snapshot_files_list(struct node *n, struct snapshot_files *f) WARN_UNUS
 enum err snapshot_files_read(const struct snapshot_files *f, struct slice path, uint64_t offset, size_t size,
                              struct buf *out) WARN_UNUSED;
 
-/* Appends the lines of a backup's settings that have the addresses of the standby region (persistence/timeline/settings.h). */
-void snapshot_files_append_standby_nodes(struct node *n, struct buf *text);
-
 /* Gives back what it holds of the log, and its memory; not the folder. */
 void snapshot_files_fini(struct node *n, struct snapshot_files *f);
 

@@ -25,6 +25,7 @@
 #include "server/run/session.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshot_files.h"
+#include "server/snapshot/standby_watch.h"
 #include "server/stat/watch.h"
 
 #include <errno.h>
@@ -49,6 +50,7 @@ struct snapshot {
 struct snapshots {
     struct node *node;
     struct slot_record *slot_record;
+    struct standby_watch *standby_watch;
     char dir[VFS_PATH_MAX];
     atomic_uint count;
     atomic_uint number; /* of the next folder */
@@ -349,12 +351,18 @@ struct snapshots *snapshots_new(struct node *n)
 
     all->node = n;
     all->slot_record = slot_record_new();
+    all->standby_watch = standby_watch_new();
     vfs_path(all->dir, node_dir(n), "snapshots");
     folder_remove_own(all->dir, is_snapshot);
     pthread_mutex_init(&all->lock, NULL);
     node_add_session_end(n, on_session_end, all);
     watch_section_add(node_watch(n), "backup", section, all);
     return all;
+}
+
+struct standby_watch *snapshots_standby_watch(struct snapshots *all)
+{
+    return all->standby_watch;
 }
 
 struct slot_record *snapshots_slot_record(struct snapshots *all)
@@ -369,6 +377,7 @@ void snapshots_free(struct snapshots *all)
     background_stop(&all->remover);
     folder_remove_own(all->dir, is_snapshot);
     slot_record_free(all->slot_record);
+    standby_watch_free(all->standby_watch);
     pthread_mutex_destroy(&all->lock);
     free(all);
 }

@@ -12,6 +12,7 @@
 struct node;
 struct call;
 struct slot_record;
+struct standby_watch;
 struct snapshots;
 
 enum { SNAPSHOTS_MAX = 16 };
@@ -19,6 +20,7 @@ enum { SNAPSHOTS_MAX = 16 };
 struct snapshots *snapshots_new(struct node *n); /* removes what an earlier life left */
 void snapshots_free(struct snapshots *all);      /* all sessions have ended; accepts NULL */
 struct slot_record *snapshots_slot_record(struct snapshots *all);
+struct standby_watch *snapshots_standby_watch(struct snapshots *all);
 
 /* The subcommands; each writes its reply. */
 enum err snapshot_begin(struct snapshots *all, struct call *c) WARN_UNUSED; /* may take as long as writing all that has changed */

@@ -29,8 +29,8 @@ fuzzer(inherit SOURCES fuzz_inherit.c USES cluster)
 fuzzer(findings SOURCES fuzz_findings.c USES cluster_check)
 fuzzer(ledger SOURCES fuzz_ledger.c USES cluster)
 fuzzer(snapshot SOURCES fuzz_snapshot.c ../../persistence/timeline/manifest.c ../../base/net/answer.c ../../tools/snapshot/repository/pruned.c
-    ../../persistence/timeline/settings.c ../../tools/snapshot/client/group_info.c ../../tools/snapshot/maintain/prune_plan.c
-    USES base persistence)
+    ../../persistence/timeline/settings.c ../../persistence/timeline/standby_nodes.c ../../tools/snapshot/client/group_info.c
+    ../../tools/snapshot/maintain/prune_plan.c USES base persistence)
 fuzzer(encrypted SOURCES fuzz_encrypted.c USES persistence_encrypted)
 fuzzer(block_keys SOURCES fuzz_block_keys.c USES engine_store)
 fuzzer(store_manifest SOURCES fuzz_store_manifest.c ../../engine/store/rocksdb/manifest.c ../../engine/store/rocksdb/file_order.c USES base)

@@ -16,14 +16,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void standby_record_try(struct slice text)
 {
     struct standby_record record, again;
-    struct buf printed = {};
+    struct buf printed = {}, reprinted = {};
 
     if (standby_record_parse(text, &record) != OK)
         return;
     standby_record_format(&record, &printed);
     check(standby_record_parse(buf_slice(&printed), &again) == OK);
-    check(again.heard_ms == record.heard_ms && strcmp(again.region, record.region) == 0);
-    check(slice_equal(buf_slice(&again.nodes), buf_slice(&record.nodes)));
+    standby_record_format(&again, &reprinted);
+    check(again.nodes.count == record.nodes.count && slice_equal(buf_slice(&printed), buf_slice(&reprinted)));
+    buf_free(&reprinted);
     standby_record_fini(&again);
     standby_record_fini(&record);
     buf_free(&printed);

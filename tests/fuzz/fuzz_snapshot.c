@@ -81,7 +81,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct slice rest = slice_of(data, size);
     struct answer_source s = {.more = more, .context = &rest};
-    struct buf lines = {};
+    struct standby_nodes standby = {};
     struct answer r;
 
     if (size > 0 && data[0] == 'c') {
@@ -92,8 +92,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     (void)settings_parse(rest);
     group_info_parse(rest, &(struct group_info){.count = 0});
-    group_info_append_standby(rest, &lines);
-    buf_free(&lines);
+    group_info_list_standby(rest, &standby);
+    standby_nodes_fini(&standby);
     while (answer_read(&s, &r) == OK) {
         (void)answer_info(&r, "role");
         answer_free(&r);

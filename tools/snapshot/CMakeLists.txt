@@ -28,6 +28,7 @@ add_executable(cairn-snapshot
     timeline/incomplete.c
     timeline/lost_run.c
     timeline/node_search.c
+    timeline/promoted.c
     timeline/originals.c
     timeline/owner_choice.c
     timeline/owner_names.c

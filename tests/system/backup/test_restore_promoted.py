@@ -1,23 +1,31 @@
-"""A promoted region does not archive here, and the tool asks the standby nodes that the newest backup records."""
+"""A promoted region does not archive here, and the tool asks the standby nodes that the repository records."""
+import json
+import re
 import socket
 import time
 from pathlib import Path
 
+from harness import released
 from harness.cluster_tool import tool
 from harness.regions import CUT_OFF_OPTIONS, RegionCluster, RegionGroup, RegionNode, Regions
 from harness.restore_verdicts import keys, lose_active_region, refused, stop_standby, wait_archived, write
 from harness.restoring import now
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
-from harness.server import Server, must, temporary_folder, wait_until
+from harness.server import SUBJECT, Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archiving
 
 RUNNING = "is running and has not archived here"
-LOST_CONTACT = "had lost contact with its standby"
+LOST_CONTACT = "has not answered the masters since"
+LASTING_GAP = "The standby was promoted some time later"
 
 
 def verify(repository: Repository) -> str:
     return "".join(repository.start("verify").communicate(timeout=60))
+
+
+def records(repository: Repository) -> list[Path]:
+    return sorted(Path(repository.path).glob("log/*/standby"), key=lambda path: path.stat().st_mtime)
 
 
 def archive_in_east(r: Regions) -> Repository:
@@ -83,8 +91,8 @@ def _() -> None:
         own.run("verify")
 
 
-def run_on_in_east(r: Regions) -> tuple[str, str]:
-    """Returns an archived moment of each kind: with the regions in contact, and with the standby cut off."""
+def heard_moment(r: Regions) -> str:
+    """Returns an archived moment after which every standby node has answered."""
     in_contact, later_ms = now(), time.time() * 1000 + 100
 
     def has_heard_standby() -> bool:
@@ -93,6 +101,12 @@ def run_on_in_east(r: Regions) -> tuple[str, str]:
     wait_until(has_heard_standby, 60, "the standby has answered since")
     wait_archived(r)
     r.wait_caught_up()
+    return in_contact
+
+
+def run_on_in_east(r: Regions) -> tuple[str, str]:
+    """Returns an archived moment of each kind: with the regions in contact, and with the standby cut off."""
+    in_contact = heard_moment(r)
     r.cut_off(r.west)
     wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "0", 60, "the standby is out of reach")
     cut_off = now()
@@ -119,6 +133,8 @@ def _() -> None:
         after = promote_beside_east(r)
         refused(repository, RUNNING, f"--until={after}")
         expect_gap(repository)
+        gap_begins = re.findall(r"gap:owner \w+, (.{23}) to ", verify(repository))
+        true(len(gap_begins) == 1 and cut_off < gap_begins[0] <= after, f"verify shows the gap from the promotion on: {gap_begins}")
         equal(keys(repository, f"--until={cut_off}"), "east")
 
         r.west[0].restart()     # it forgets when it was promoted
@@ -181,7 +197,7 @@ def _() -> None:
         back_up(r, repository)
         r.wait_caught_up()
         rehearse(r, "begin", "--clients", "127.0.0.1")
-        wait_until(lambda: "\nheard " in next(Path(repository.path).glob("log/*/standby")).read_text(), 60, "the master records the cut")
+        wait_until(lambda: " now " not in records(repository)[0].read_text(), 60, "the master records the cut")
         moment = now()
         wait_archived(r)
         lock(west := r.west[0])
@@ -218,18 +234,23 @@ def _() -> None:
             equal(keys(repository, f"--until={until}"), "east west")
 
 
-@test("a standby node that is down is no gap while most of the standby is in contact", seconds=240)
+@test("silent standby nodes are no gap while they are too few for a promotion, and cause a warning once they are enough", seconds=240)
 def _() -> None:
-    repository = archive_in_east(r := RegionCluster(shards=1, copies=3))
+    repository = archive_in_east(r := RegionCluster(shards=2, copies=2))
     with r:
         back_up(r, repository)
-        r.kill(r.west[2:])
-        for node in r.west[:2]:
+        r.cut_off(r.west[:1])
+        for node in r.west:
             lock(node)
-        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "2", 60, "the node is out of reach")
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "3", 60, "the node is out of reach")
         wait_archived(r)
-        text = repository.run("verify")
-        true("warning" not in text, text)
+        text = repository.run("verify") + repository.run("list")
+        true("standby" not in text, text)
+
+        r.kill(r.west[:2])
+        wait_until(lambda: "have not heard a part of their standby" in repository.run("verify"), 60, "verify warns", 0.5)
+        true("no answer of the standby is on record since" in repository.run("list"), "list shows the time")
+        true("standby_silent_since_ms" in json.loads(repository.run("list", "--json"))["owners"][0], "and so does its JSON")
 
 
 @test("a named node leads to the running half of a standby whose other half is down", seconds=240)
@@ -244,7 +265,7 @@ def _() -> None:
             repository.run("verify", *named, password="secret")
 
 
-@test("a standby node that reaches less than half of its region does not answer for the others", seconds=240)
+@test("a standby node that is cut off from its region does not answer for the others, nor they for it", seconds=240)
 def _() -> None:
     repository = archive_in_east(r := RegionCluster(shards=1, copies=3))
     with r:
@@ -259,9 +280,121 @@ def _() -> None:
             with node.dial() as c:
                 c.pipeline([("AUTH", "secret"), ("CONFIG", "SET", "requirepass", "another")])
         true(LOST_CONTACT in repository.run("verify", *named, password="secret", status=1), "the others may have been promoted")
-        repository.run("verify", *majority, password="another")
+        text = repository.run("verify", *majority, password="another", status=1)
+        true(f"{alone.address} {LOST_CONTACT}" in text, "and so may this one, by force")
         r.kill(others)
         repository.run("verify", *named, password="secret")
+
+
+def force_minority(r: Regions) -> tuple[str, str]:
+    """Promotes the last standby node alone. Returns a moment before it was cut off, and one after it has taken a write."""
+    before = heard_moment(r)
+    r.cut_off([forced := r.west[-1]])
+    words = "promote", forced.address, "--force", "--ignore-active", "--yes"
+    wait_until(lambda: forced.tool(*words).returncode == 0, 90, "the promotion", 1)
+    wait_until(lambda: forced.state().get("cluster_state") == "ok", 60, "the promoted node serves")
+    must(forced, "SET", "west", 1)
+    after = now()
+    wait_archived(r)
+    return before, after
+
+
+@test("a minority of the standby that was promoted by force is a gap while it needs a password, and after the link returns", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1, copies=3))
+    with r:
+        back_up(r, repository)
+        before, after = force_minority(r)
+        refused(repository, RUNNING, f"--until={after}")
+        lock(forced := r.west[-1])
+        for until in after, "latest":
+            refused(repository, f"{forced.address} {LOST_CONTACT}", f"--until={until}")
+        equal(keys(repository, f"--until={before}"), "east")
+
+        with forced.dial() as c:
+            c.pipeline([("AUTH", "secret"), ("CONFIG", "SET", "requirepass", "")])
+        r.reconnect([forced])
+        wait_until(lambda: "\nsuccessor " in records(repository)[-1].read_text(), 60, "the old master records the promotion")
+        r.kill(r.nodes)
+        refused(repository, LASTING_GAP, f"--until={after}")
+        equal(keys(repository, f"--until={before}"), "east")
+
+
+@test("a standby node that is down does not turn the time before a switchover into a gap", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1, copies=3))
+    with r:
+        back_up(r, repository)
+        r.kill([r.west.pop()])
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "2", 60, "the node is out of reach")
+        moment = now()
+        time.sleep(2)       # the log has later frames, which the standby receives
+        r.switchover()
+        wait_until(lambda: re.search(r"\nsuccessor 2 [1-9]", records(repository)[-1].read_text()), 60, "the fork is recorded")
+        r.kill(r.nodes)
+        equal(keys(repository, f"--until={moment}"), "east")
+
+
+@test("a standby that a new generation has never heard may have been promoted", seconds=240)
+def _() -> None:
+    repository = Repository()
+    r = RegionCluster(shards=1)
+    r.west[0].options.update(archiving(repository))
+    with r:
+        r.wait_caught_up()
+        r.switchover()
+        r.settle()
+        repository.backup(west := r.west[0])
+        write(r, "west")
+        wait_archived(r)
+        r.wait_caught_up()
+        r.cut_off(r.east)
+        equal(west.stop(), 0)
+        records(repository)[-1].write_text("damaged")       # the master writes it again, and has never heard the standby
+        west.start()
+        r.promote("--ignore-active")
+        write(r, "east")
+        r.exchange_roles()
+        after = now()
+        wait_archived(r)
+        lock(r.east[0])
+        refused(repository, LOST_CONTACT, f"--until={after}")
+
+
+@test("a master repairs its record of the standby, and one that stays damaged or missing rules out no promotion", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1))
+    with r:
+        back_up(r, repository)
+        moment, record = heard_moment(r), records(repository)[-1]
+        whole = record.read_text()
+        record.unlink()
+        wait_until(record.exists, 60, "the master writes a missing record")
+        record.write_text(whole.replace("east", "west"))
+        wait_until(lambda: "region east" in record.read_text(), 60, "the master writes a damaged record")
+
+        equal(r.east[0].stop(), 0)
+        record.write_text(whole.replace("east", "west"))
+        true("the file was altered" in repository.run("verify", status=1), "verify reports the damage")
+        r.kill(r.west)
+        refused(repository, "the file was altered", f"--until={moment}")
+        equal(keys(repository, f"--until={moment}", "--allow-incomplete"), "east")
+
+        record.unlink()
+        true("have not heard their standby region" in repository.run("verify"), "the standby counts as silent")
+        r.west[0].start()
+        equal(keys(repository, f"--until={moment}"), "east")
+        lock(r.west[0])
+        refused(repository, LOST_CONTACT, f"--until={moment}")
+
+
+@test("the notes of a region that has never removed a standby keep the format that version 0.8 reads", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1, copies=0))
+    with r:
+        back_up(r, repository)
+        true("\nunconfirmed\n" in records(repository)[-1].read_text(), "the master cannot rule out a standby")
+        equal({notes.read_text().splitlines()[0] for notes in Path(repository.path).glob("log/*/notes")}, {"cairn-notes 3"})
 
 
 @test("a standby that was added after the last backup is asked too", seconds=240)
@@ -274,27 +407,24 @@ def _() -> None:
         refused(repository, RUNNING, f"--until={promote_beside_east(r)}")
 
 
-@test("the active nodes are asked for the standby if neither the archive nor a backup names it, as in version 0.8", seconds=240)
+@test("the active nodes of version 0.8 are asked for the standby, which neither their archive nor their backup names", seconds=1800)
 def _() -> None:
-    repository = Repository()
-    with RegionCluster(shards=1, copies=0) as r:
-        write(r, "east")
-        repository.backup(east := r.east[0])
-        tool("add", east.address, r.new_node("west").start().address)
-        equal(east.stop(), 0)
-        east.options.update(archiving(repository))
-        Path(east.folder, "node.conf").unlink()
-        east.start()
-        in_contact, _ = run_on_in_east(r)
+    r = RegionCluster(shards=1, binary=released.released_server("dacc76a"))
+    repository = archive_in_east(r)
+    with r:
+        back_up(r, repository)
+        in_contact = heard_moment(r)
+        r.kill(r.west)
+        r.west[0].binary = SUBJECT      # version 0.8 has no cluster-secret for the cut
+        r.cut_off(r.west)
         after = promote_beside_east(r)
-        for record in Path(repository.path).glob("log/*/standby"):
-            record.unlink()
+        equal(records(repository), [])
         refused(repository, RUNNING, f"--until={after}")
         r.west[0].restart()     # it no longer knows when it was promoted, and neither does version 0.8
         wait_until(lambda: r.west[0].state().get("region_active_since_exact") == "0", 60, "the promoted master is back")
         refused(repository, RUNNING, f"--until={after}")
         equal(keys(repository, f"--until={in_contact}"), "east")
-        lock(east)
+        lock(r.east[0])
         true("older than version 0.9" in repository.run("verify"), "the tool says that it cannot find out")
 
 
@@ -310,8 +440,8 @@ def _() -> None:
         r.wait_caught_up()
 
         def expect_lasting_gap() -> None:
-            refused(repository, "The standby was promoted some time later", f"--until={after}")
-            true("The standby was promoted some time later" in repository.run("list"), "list shows the gap")
+            refused(repository, LASTING_GAP, f"--until={after}")
+            true(LASTING_GAP in repository.run("list"), "list shows the gap")
             equal(keys(repository, f"--until={after}", "--allow-incomplete"), "east")
             equal(keys(repository, f"--until={in_contact}"), "east")
 
@@ -335,7 +465,7 @@ def _() -> None:
         r.kill(r.east)
         named = lock(r.west[0])
         wait_until(lambda: "status:gap" in verify(repository), 60, "verify cannot rule out a promotion", 1)
-        refused(repository, f"is gone, and the node at {r.west[0].address} needs a password", "--until=latest")
+        refused(repository, f"{r.west[0].address} has outlived the active region", "--until=latest")
         repository.run("verify", *named, password="secret")
 
 

@@ -9,4 +9,5 @@ unit_test(check_log SOURCES test_check_log.c wal_help.c ${CMAKE_SOURCE_DIR}/tool
     USES persistence)
 unit_test(rdb SOURCES test_rdb.c USES persistence_rdb)
 unit_test(s3 SOURCES test_s3.c USES persistence_s3)
+unit_test(standby_record SOURCES test_standby_record.c USES persistence persistence_timeline)
 unit_test(verdict SOURCES test_verdict.c life.c fake_vfs.c USES persistence persistence_timeline)

@@ -10,11 +10,13 @@
 #include "persistence/atomic_file.h"
 #include "persistence/restored.h"
 #include "persistence/segment.h"
+#include "persistence/timeline/standby_record.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { SHARDS = 4, FIRST_SHARDS = 3, FRAMES_MAX = 4 * LIFE_TICKS_MAX, TERMS_MAX = 256, SILENT_TICKS = 5, START_MS = 1000000 };
+enum { STANDBY_NODES = 3 * SHARDS, MINORITY_FIRST = STANDBY_NODES - SHARDS };
 
 #define REPOSITORY "r"
 #define ARCHIVE REPOSITORY "/" ARCHIVE_FOLDER
@@ -47,9 +49,10 @@ struct region {
     unsigned owner[LIFE_RANGES];
     uint64_t epoch;
     struct archive_generation generation;
-    bool is_alone;                 /* it has no standby any more */
-    unsigned site, standby_site;   /* a part of the node ids */
-    unsigned replaced[2 * SHARDS]; /* likewise: how often each node has been removed and replaced */
+    msec_t heard_ms[STANDBY_NODES]; /* by standby node, as in a struct standby_node */
+    bool is_alone;                  /* it has no standby any more */
+    unsigned site, standby_site;    /* a part of the node ids */
+    unsigned replaced[2 * SHARDS];  /* likewise: how often each node has been removed and replaced */
 };
 
 struct life {
@@ -188,6 +191,27 @@ static void run_begin(struct life *l, struct shard *s)
     check(archive_begin(&l->disk->vfs, ARCHIVE, run, &s->term->history) == OK);
 }
 
+static void standby_save(struct life *l, const struct region *r, const struct archive_run *run)
+{
+    struct standby_record record = {};
+
+    if (l->o.version_0_8)
+        return;
+    snprintf(record.region, sizeof record.region, "site-%u", r->site);
+    for (unsigned i = 0; i < STANDBY_NODES; i++)
+        standby_nodes_add(&record.nodes, (struct standby_node){.host = "standby", .port = (uint16_t)(i + 1), .heard_ms = r->heard_ms[i]});
+    check(standby_record_save(&l->disk->vfs, ARCHIVE, run, &record) == OK);
+    standby_record_fini(&record);
+}
+
+/* Sets when the standby nodes from `first` on were last heard. One that is silent already keeps its time. */
+static void standby_hear(struct region *r, unsigned first, msec_t heard_ms)
+{
+    for (unsigned i = first; i < STANDBY_NODES; i++)
+        if (heard_ms == STANDBY_IN_CONTACT || r->heard_ms[i] == STANDBY_IN_CONTACT)
+            r->heard_ms[i] = heard_ms;
+}
+
 static void archive(struct life *l, struct region *r, struct shard *s)
 {
     static const uint8_t header[SEGMENT_HEADER_BYTES];
@@ -215,6 +239,7 @@ static void archive(struct life *l, struct region *r, struct shard *s)
         peers_note(r, &t->notes);
     t->notes.generation = r->generation;
     t->run.reached_ms = ++l->now_ms;
+    standby_save(l, r, &t->run);
     check(archive_notes_save(&l->disk->vfs, ARCHIVE, &t->run, &t->notes) == OK && archive_save(&l->disk->vfs, ARCHIVE, &t->run) == OK);
     for (size_t i = 0; i < l->moment_count; i++)
         for (unsigned range = 0; range < LIFE_RANGES; range++)
@@ -611,16 +636,34 @@ static void activate(struct life *l, struct region *r, const char *event)
     r->standby_site = r->site;
     r->site = site;
     r->generation = (struct archive_generation){.number = r->generation.number + 1, .since_ms = l->now_ms};
+    standby_hear(r, 0, STANDBY_IN_CONTACT);
     tell(l, r, event, site);
     for (unsigned i = 0; i < l->shard_count; i++)
         term_begin(l, r, i, UNMARKED); /* the change of the generation must be enough */
     remember(l);
 }
 
+static void successor_save(struct life *l, const struct shard *s, uint64_t generation, lsn_t position)
+{
+    const struct standby_successor successor = {generation, position, l->now_ms};
+
+    check(s->term->run.replid[0] == '\0' || standby_record_add_successor(&l->disk->vfs, ARCHIVE, &s->term->run, successor) == OK);
+}
+
 static void switch_over(struct life *l)
 {
-    for (unsigned i = 0; i < l->shard_count; i++)
-        step_down(l, &l->active, i);
+    struct region *r = &l->active;
+
+    if (l->o.one_region && below(l, 3) == 0) {
+        tell(l, r, "loss of standby nodes from", MINORITY_FIRST);
+        standby_hear(r, MINORITY_FIRST, l->now_ms);
+        pass(l, SILENT_TICKS);
+    }
+    for (unsigned i = 0; i < l->shard_count; i++) {
+        step_down(l, r, i);
+        if (l->o.one_region)
+            successor_save(l, &r->shards[i], r->generation.number + 1, r->shards[i].tail);
+    }
     activate(l, &l->active, "switchover to site");
 }
 
@@ -628,28 +671,51 @@ static void cut_link(struct life *l)
 {
     tell(l, &l->active, "link cut to site", l->active.standby_site);
     l->other = l->active;
+    standby_hear(&l->active, l->o.one_region && below(l, 3) == 0 ? MINORITY_FIRST : 0, l->now_ms); /* a minority may be forced */
     local_events(l, &l->active, below(l, 2));
     pass(l, SILENT_TICKS);
 }
 
-/* The old region goes on only if the repository hears of the promotion. Otherwise nothing in it could tell which region counts. */
+/* The masters of a replaced region step down. They may live to record where the promoted region has left their log. */
+static void follow_promotion(struct life *l, struct region *old, const struct region *at_cut)
+{
+    const uint64_t generation = l->active.generation.number;
+    const bool knows_fork = below(l, 2) == 0;
+
+    tell(l, old, "the replaced region follows, and knows the fork:", knows_fork);
+    for (unsigned i = 0; i < l->shard_count; i++) {
+        old->shards[i].cannot_archive = false;
+        step_down(l, old, i);
+        successor_save(l, &old->shards[i], generation, 0);
+        if (knows_fork)
+            successor_save(l, &at_cut->shards[i], generation, at_cut->shards[i].tail);
+    }
+}
+
+/* The old region goes on only if the repository hears of the promotion in the end. Otherwise nothing in it shows which region counts. */
 static void promote(struct life *l)
 {
     const bool old_goes_on = below(l, 2) == 0;
-    struct region old;
+    const size_t first_cut_off = l->moment_count;
+    struct region old, at_cut;
 
     cut_link(l);
+    at_cut = l->other;
     old = l->active;
     l->active = l->other;
     l->other = old;
     l->folders_move = !old_goes_on || l->o.doubtful_promotions;
     activate(l, &l->active, "promotion of site");
     l->folders_move = false;
-    if (!uses_repository(l, &l->active) || !old_goes_on)
+    for (size_t i = first_cut_off; i < l->moment_count && !uses_repository(l, &l->active); i++)
+        l->moments[i].is_doubtful = true;
+    if (!old_goes_on || (l->o.version_0_8 && !uses_repository(l, &l->active)))
         return;
     l->other_runs = true;
     local_events(l, &l->other, 2);
     archive_all(l, &l->active);
+    if (!uses_repository(l, &l->active))
+        follow_promotion(l, &l->other, &at_cut);
     l->other_runs = false;
 }
 
@@ -666,6 +732,7 @@ static void promote_and_discard(struct life *l)
     local_events(l, &l->other, 1 + below(l, 2));
     tell(l, &l->active, "removal of site", l->active.standby_site);
     l->active.standby_site = l->site_count++;
+    standby_hear(&l->active, 0, STANDBY_IN_CONTACT);
     l->active.generation.confirmed_ms = l->o.version_0_8 ? 0 : l->now_ms;
     archive_all(l, &l->active);
     local_events(l, &l->other, below(l, 2));
@@ -719,6 +786,7 @@ struct life *life_new(uint64_t seed, struct life_options options)
     l->shard_count = options.group ? 1 : SHARDS;
     l->site_count = 2;
     l->active.standby_site = 1;
+    standby_hear(&l->active, 0, STANDBY_IN_CONTACT);
     l->active.generation = (struct archive_generation){.number = 1, .since_ms = START_MS};
     for (unsigned range = 0; range < LIFE_RANGES && !options.group; range++)
         l->active.owner[range] = range % FIRST_SHARDS;

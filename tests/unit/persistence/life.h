@@ -27,6 +27,7 @@ struct life_moment {
     msec_t time_ms;
     uint64_t data[LIFE_RANGES];
     bool archived[LIFE_RANGES]; /* the range's master was up, and has archived this moment itself */
+    bool is_doubtful;           /* the link was cut, and the repository cannot show that the promotion came only later */
 };
 
 struct life;

@@ -130,7 +130,7 @@ static bool check_moment(struct trial *t, struct judge *judge, const struct life
         if (v.lacks.of_slot[range * LIFE_RANGE_SLOTS] == LACK_NONE)
             require(t, (restored >> range & 1) != 0 && data[range] == m->data[range], "a range is wrong", m->time_ms,
                     (char[]){(char)('0' + range), '\0'});
-        else if (!t->options.archive_faults && !t->options.returns)
+        else if (!t->options.archive_faults && !t->options.returns && !m->is_doubtful)
             require(t, !m->archived[range], "an archived range is refused", m->time_ms, v.lacks.reason);
     }
     sources_free(&v.sources);

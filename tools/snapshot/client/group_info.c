@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/client/group_info.h"
 
-#include "persistence/timeline/settings.h"
+#include "base/num.h"
 
 #include <ctype.h>
 
@@ -64,13 +64,14 @@ void group_info_parse(struct slice text, struct group_info *out)
     }
 }
 
-static void address_append(struct buf *lines, const char *prefix, const char *host, const char *port)
+static uint16_t port_of(const char *text)
 {
-    if (host[0] != '\0' && port[0] != '\0' && strcmp(port, "0") != 0)
-        buf_append_format(lines, "%s%s:%s\n", prefix, host, port);
+    uint64_t port;
+
+    return num_parse_u64(slice_str(text), &port) && port <= UINT16_MAX ? (uint16_t)port : 0;
 }
 
-void group_info_append_standby(struct slice text, struct buf *lines)
+void group_info_list_standby(struct slice text, struct standby_nodes *out)
 {
     while (text.size > 0) {
         struct slice line = slice_take(&text, '\n'), value = slice_take(&line, '\r'), name = slice_take(&value, ':');
@@ -78,9 +79,8 @@ void group_info_append_standby(struct slice text, struct buf *lines)
 
         if (node.is_standby || names_node(name, NODE_PREFIX))
             parse_node(value, &node);
-        if (node.is_standby) {
-            address_append(lines, SETTINGS_STANDBY_NODE, node.host, node.port);
-            address_append(lines, SETTINGS_STANDBY_NODE_TLS, node.host, node.tls_port);
-        }
+        if (node.is_standby)
+            standby_nodes_add(out,
+                              (struct standby_node){.host = node.host, .port = port_of(node.port), .tls_port = port_of(node.tls_port)});
     }
 }

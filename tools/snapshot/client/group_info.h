@@ -4,8 +4,8 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_CLIENT_GROUP_INFO_H
 #define CAIRN_TOOLS_SNAPSHOT_CLIENT_GROUP_INFO_H
 
-#include "base/buf.h"
 #include "base/slice.h"
+#include "persistence/timeline/standby_nodes.h"
 
 enum { GROUP_INFO_NODES_MAX = 16, GROUP_INFO_ID_SIZE = 41 };
 
@@ -26,7 +26,7 @@ struct group_info {
 /* Unknown lines are ignored, and long values are cut. */
 void group_info_parse(struct slice text, struct group_info *out);
 
-/* Appends the standby nodes of INFO group and INFO standby, as the settings of a backup have them (persistence/timeline/settings.h). */
-void group_info_append_standby(struct slice text, struct buf *lines);
+/* Adds the standby nodes of INFO group and INFO standby. */
+void group_info_list_standby(struct slice text, struct standby_nodes *out);
 
 #endif

@@ -4,10 +4,11 @@
 #include "tools/snapshot/client/parts.h"
 
 #include "base/timestamp.h"
+#include "persistence/timeline/generations.h"
 #include "persistence/timeline/ranges.h"
-#include "persistence/timeline/standby_contact.h"
 #include "persistence/timeline/unarchived.h"
 #include "persistence/timeline/stale.h"
+#include "persistence/timeline/standby_contact.h"
 #include "tools/snapshot/common/progress.h"
 #include "tools/snapshot/repository/repository.h"
 #include "tools/snapshot/timeline/owner_names.h"
@@ -41,11 +42,24 @@ static bool shows_owner(const struct listing *l, size_t owner)
     return any && !l->c->owners[owner].is_redundant;
 }
 
+/* After this time, only the running nodes can tell whether the archive is that of the active region. 0: there is no such time. */
+static msec_t standby_silent_ms(const struct catalog *c, size_t owner)
+{
+    struct standby_contact contact;
+    msec_t silent_ms;
+
+    standby_contact_find(c, owner, generations_newest(c, owner), &contact);
+    silent_ms = contact.until_ms;
+    standby_contact_fini(&contact);
+    return silent_ms != STANDBY_IN_CONTACT && standby_contact_doubt_at(c, owner, INT64_MAX) == NULL ? silent_ms : 0;
+}
+
 /* ---- Text ---- */
 
 static void owner_print(const struct catalog *c, size_t owner)
 {
     char text[OWNERS_TEXT_MAX], from[PROGRESS_TEXT_MAX], to[PROGRESS_TEXT_MAX];
+    const msec_t silent_ms = standby_silent_ms(c, owner);
     struct ranges ranges;
 
     printf("\nOwner %s: %s\n", c->owners[owner].id, owners_describe(c, owner, text));
@@ -63,6 +77,9 @@ static void owner_print(const struct catalog *c, size_t owner)
                timestamp_format(r->from_ms, from), timestamp_format(r->to_ms, to), r->gap != NULL ? ": " : "",
                r->gap != NULL ? r->gap : "");
     }
+    if (silent_ms != 0)
+        printf("  no answer of the standby is on record since %s UTC: later moments are complete only if it has not been promoted\n",
+               timestamp_format(silent_ms, from));
     ranges_free(&ranges);
 }
 
@@ -187,6 +204,7 @@ static void json_owner(const struct catalog *c, size_t owner)
     static const char *const origins[] = {"original", "restored", "split", "discarded"};
     const struct catalog_owner *o = &c->owners[owner];
     const size_t from = o->twin != CATALOG_NONE ? o->twin : o->from;
+    const msec_t silent_ms = standby_silent_ms(c, owner);
     struct ranges ranges;
 
     printf("    {\"id\": \"%s\", \"cluster\": %s, \"origin\": \"%s\", \"from\": ", o->id, o->cluster ? "true" : "false",
@@ -196,6 +214,10 @@ static void json_owner(const struct catalog *c, size_t owner)
     json_string(o->group_id);
     printf(", \"address\": ");
     json_string(o->newest != NULL ? o->newest->manifest.nodes[0].address : NULL);
+    if (silent_ms != 0) {
+        printf(", ");
+        json_time("standby_silent_since", silent_ms);
+    }
     ranges_find(c, owner, &ranges);
     json_ranges(&ranges, false);
     json_ranges(&ranges, true);
@@ -241,8 +263,6 @@ static enum err list(const char **words, size_t count)
     if (e == OK && owner_name != NULL)
         e = owners_find(c, owner_name, &l.only);
     if (e == OK) {
-        for (size_t owner = 0; owner < c->owner_count; owner++)
-            standby_contact_find_doubts(c, owner, false);
         l.c = c;
         (as_json ? json_print : text_print)(&l);
         e = catalog_check_whole(c);

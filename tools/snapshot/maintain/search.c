@@ -10,7 +10,6 @@
 #include "base/clock.h"
 #include "engine/set/slot/cause.h"
 #include "persistence/restored.h"
-#include "persistence/timeline/standby_contact.h"
 #include "persistence/wal_reader.h"
 #include "tools/snapshot/common/moment.h"
 #include "tools/snapshot/repository/repository.h"
@@ -330,8 +329,6 @@ static enum err catalog_await(const struct repository *r, struct search *s, stru
             return err_set(ERR_NOT_FOUND, "the repository holds no archived log: set archive-repository on the nodes");
         if (owner_name != NULL)
             TRY(owners_find(s->catalog, owner_name, &s->owner));
-        for (size_t owner = 0; owner < s->catalog->owner_count; owner++)
-            standby_contact_find_doubts(*catalog, owner, false);
         wanted = coverage_of(s);
         if (!waits || !recent_wait(coverage_next_round(&wanted), now_ms + RECENT_WAIT_MS_MAX, first))
             return OK;

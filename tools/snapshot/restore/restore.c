@@ -131,6 +131,7 @@ static enum err access_choose(struct running_access *out)
 
     source = asked;
     *out = (struct running_access){.link = &source, .logs_in = source_url != NULL || key_pattern != NULL || part_names_node(&asked)};
+    out->is_target = source_url == NULL;
     if (source_url == NULL)
         return OK;
     source.socket = NULL;

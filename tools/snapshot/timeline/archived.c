@@ -35,13 +35,8 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
         TRY(archive_is_replaced(c->vfs, c->log_dir, &run->run, &(bool){false}));
     if (c->log_damage == NULL)
         TRY(archive_is_unarchived(c->vfs, c->log_dir, &run->run, &(bool){false}));
-    if (run->notes.generation.number != 0) {
-        struct standby_record record = {};
-        const enum err e = standby_record_load(c->vfs, c->log_dir, &run->run, &record);
-
-        standby_record_fini(&record);
-        TRY(e == ERR_NOT_FOUND ? OK : e);
-    }
+    if (run->standby_damage != NULL)
+        return err_set(ERR_CORRUPT, "%s", run->standby_damage);
     return archive_has_stopped(c->vfs, c->log_dir, &run->run, &(bool){false});
 }
 

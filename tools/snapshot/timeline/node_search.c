@@ -8,8 +8,9 @@
 #include "tools/snapshot/client/nodes.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
-enum { REPLY_S_MAX = 2, SEARCH_MS_MAX = 10000 };
+enum { REPLY_S_MAX = 2, LATE_MS = 1900, SEARCH_MS_MAX = 10000, PORT_TEXT_SIZE = 8 };
 
 /* ---- Asking ---- */
 
@@ -78,45 +79,65 @@ static bool address_add(struct buf *list, const struct link_options *o)
     return true;
 }
 
-static void refusal_note(struct node_search *s, const char *address)
+static void refusal_note(struct node_search *s, const struct link_options *o, const char *address)
 {
+    char *first = s->asks_standby ? s->locked_standby : s->locked_active;
+
     if (strstr(err_text(), "NOAUTH") == NULL)
         return;
-    if (strstr(err_text(), "in a rehearsal") != NULL)
+    if (strstr(err_text(), "in a rehearsal") != NULL) {
         s->has_found_rehearsal = true;
-    else if (s->locked[s->region][0] == '\0')
-        snprintf(s->locked[s->region], sizeof s->locked[s->region], "%s", address);
+        return;
+    }
+    (void)address_add(&s->locked, o);
+    if (first[0] == '\0')
+        snprintf(first, MANIFEST_ADDRESS_MAX, "%s", address);
+}
+
+static void standby_take(struct node_search *s, const struct answer *info, struct standby_nodes *into)
+{
+    struct standby_nodes told = {};
+
+    group_info_list_standby(slice_str(answer_text(info)), &told);
+    standby_nodes_merge(into, &told, s->contact->until_ms);
+    standby_nodes_fini(&told);
 }
 
 /* follows: also the masters that it names. */
 static void node_ask(struct node_search *s, const struct link_options *o, bool follows)
 {
     const size_t known = s->asked.size;
+    const msec_t began_ms = clock_steady_ms();
     struct answer info;
     struct link *l;
     enum err e;
 
-    if (clock_steady_ms() > s->deadline_ms || !address_add(&s->asked, o))
+    if (began_ms > s->deadline_ms || !address_add(&s->asked, o))
         return;
     if ((e = link_open(o, &l)) == OK) {
         if ((e = link_ask(l, &info, "INFO", "replication", "archive", "backup", "group", "region", "standby")) == OK) {
             const bool is_own = s->judge(s->context, &info, link_address(l));
 
             (void)address_add(&s->answered, o);
-            if (is_own && s->finds_standby && s->region == NODE_SEARCH_ACTIVE && s->told_standby.size == 0)
-                group_info_append_standby(slice_str(answer_text(&info)), &s->told_standby);
-            if (is_own && !o->no_login && s->named_standby.size == 0)
-                group_info_append_standby(slice_str(answer_text(&info)), &s->named_standby);
+            if (is_own && !s->asks_standby && s->contact->nodes.count == 0)
+                standby_take(s, &info, &s->standby);
+            if (is_own && !o->no_login && s->named_standby.count == 0)
+                standby_take(s, &info, &s->named_standby);
+            if (!is_own && !o->no_login && follows && s->expects_own)
+                snprintf(s->named_problem, sizeof s->named_problem, "%.200s is not a node of %s", link_address(l),
+                         s->catalog->owners[s->owner].id);
             s->has_found_own |= is_own;
             s->has_asked_cluster |= is_own && !o->no_login && s->catalog->owners[s->owner].cluster;
             if (follows && (is_own || !o->no_login))
                 masters_ask(s, o, l, &info);
             answer_free(&info);
         } else {
-            refusal_note(s, link_address(l));
+            refusal_note(s, o, link_address(l));
         }
         link_close(l);
     }
+    if (e != OK && clock_steady_ms() - began_ms > LATE_MS)
+        (void)address_add(&s->late, o);
     if (e != OK && !o->no_login && follows)
         snprintf(s->named_problem, sizeof s->named_problem, "%s", err_text());
     if (e == ERR_INVALID && !o->no_login) /* a node that refuses the login may still be found among the recorded ones */
@@ -125,15 +146,37 @@ static void node_ask(struct node_search *s, const struct link_options *o, bool f
 
 /* ---- The recorded addresses ---- */
 
+static struct link_options options_of(const struct node_search *s, const char *host, const char *port)
+{
+    struct link_options o = s->link != NULL ? *s->link : (struct link_options){};
+
+    o.socket = NULL;
+    o.host = host;
+    o.port = port;
+    o.no_login = true;
+    o.timeout_s = REPLY_S_MAX;
+    return o;
+}
+
+/* Writes a node's port for the tool's TLS setting, or its other one. Returns false if that is closed. */
+static bool port_of(const struct node_search *s, const struct standby_node *n, bool other, char out[PORT_TEXT_SIZE])
+{
+    const uint16_t port = (s->link != NULL && s->link->tls) != other ? n->tls_port : n->port;
+
+    snprintf(out, PORT_TEXT_SIZE, "%u", port);
+    return port != 0;
+}
+
 /* Returns false to stop the walk. */
 typedef bool address_visit(struct node_search *s, const struct link_options *o);
 
-/* "host:port" or "[host]:port". The path of a socket is skipped. */
+/* "host:port" or "[host]:port". The path of a socket is skipped, and so is a standby node. */
 static bool address_take(struct node_search *s, struct slice address, address_visit *visit)
 {
-    struct link_options o = s->link != NULL ? *s->link : (struct link_options){};
     char text[MANIFEST_ADDRESS_MAX], *colon;
+    struct link_options o;
     bool has_brackets;
+    uint16_t port;
 
     snprintf(text, sizeof text, "%.*s", (int)address.size, (const char *)address.data);
     colon = strrchr(text, ':');
@@ -141,159 +184,167 @@ static bool address_take(struct node_search *s, struct slice address, address_vi
         return true;
     has_brackets = text[0] == '[' && colon[-1] == ']';
     colon[-has_brackets] = '\0';
-    o.socket = NULL;
-    o.host = text + has_brackets;
-    o.port = colon + 1;
-    o.no_login = true;
-    o.timeout_s = REPLY_S_MAX;
+    o = options_of(s, text + has_brackets, colon + 1);
+    port = (uint16_t)strtoul(o.port, NULL, 10);
+    if (standby_nodes_find(&s->standby, &(struct standby_node){.host = text + has_brackets, .port = port, .tls_port = port}) != NULL)
+        return true;
     return visit(s, &o) && clock_steady_ms() <= s->deadline_ms;
 }
 
-static bool standby_lines_walk(struct node_search *s, struct slice lines, bool all_ports, address_visit *visit)
+static bool settings_walk(struct node_search *s, struct slice lines, address_visit *visit)
 {
     while (lines.size > 0) {
         struct slice line = slice_take(&lines, '\n');
-        const bool is_tls = slice_skip(&line, SETTINGS_STANDBY_NODE_TLS);
+        const bool is_node =
+            slice_skip(&line, "neighbour ") || slice_skip(&line, s->link != NULL && s->link->tls ? STANDBY_SETTING_TLS : STANDBY_SETTING);
 
-        if ((is_tls || slice_skip(&line, SETTINGS_STANDBY_NODE)) && (all_ports || is_tls == (s->link != NULL && s->link->tls)) &&
-            !address_take(s, line, visit))
+        if (is_node && !address_take(s, line, visit))
             return false;
     }
     return true;
 }
 
-static bool neighbours_walk(struct node_search *s, struct slice lines, address_visit *visit)
-{
-    while (lines.size > 0) {
-        struct slice line = slice_take(&lines, '\n');
-
-        if (slice_skip(&line, "neighbour ") && !address_take(s, line, visit))
-            return false;
-    }
-    return true;
-}
-
-/*
- * Visits the addresses of s->region. all_ports: both the TLS port and the other one of each standby node. If the archive names the standby,
- * the regions may have changed roles since the backup, so all other addresses count as active ones.
- */
-static void recorded_walk(struct node_search *s, bool all_ports, address_visit *visit)
+/* The regions may have changed roles since the newest backup, so each of its addresses counts unless it is a standby node's. */
+static bool active_walk(struct node_search *s, address_visit *visit)
 {
     const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
-    const bool is_active = s->region == NODE_SEARCH_ACTIVE, has_record = s->standby_nodes.size > 0;
-    bool goes_on =
-        is_active || (standby_lines_walk(s, has_record ? s->standby_nodes : buf_slice(&s->told_standby), all_ports, visit) && !has_record);
+    bool goes_on = true;
 
     for (size_t i = 0; newest != NULL && i < newest->manifest.count && goes_on; i++) {
         const struct manifest_node *n = &newest->manifest.nodes[i];
         struct buf settings = {};
 
-        goes_on = !is_active || address_take(s, slice_str(n->address), visit);
+        goes_on = address_take(s, slice_str(n->address), visit);
         if (goes_on && stored_read_small(s->catalog->stored, n, SETTINGS_PATH, &settings) == OK)
-            goes_on = (!is_active || neighbours_walk(s, buf_slice(&settings), visit)) &&
-                      ((is_active && !has_record) || standby_lines_walk(s, buf_slice(&settings), all_ports, visit));
+            goes_on = settings_walk(s, buf_slice(&settings), visit);
+        buf_free(&settings);
+    }
+    return goes_on;
+}
+
+static void backup_standby_add(const struct node_search *s, struct standby_nodes *out)
+{
+    const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
+
+    for (size_t i = 0; newest != NULL && i < newest->manifest.count; i++) {
+        struct standby_nodes listed = {};
+        struct buf settings = {};
+
+        if (stored_read_small(s->catalog->stored, &newest->manifest.nodes[i], SETTINGS_PATH, &settings) == OK)
+            for (struct slice lines = buf_slice(&settings); lines.size > 0;)
+                (void)standby_nodes_parse_setting(&listed, slice_take(&lines, '\n'), 0);
+        standby_nodes_merge(out, &listed, s->contact->until_ms);
+        standby_nodes_fini(&listed);
         buf_free(&settings);
     }
 }
 
-static void region_begin(struct node_search *s, enum node_search_region region)
+static void region_begin(struct node_search *s, bool is_standby)
 {
-    s->region = region;
+    s->asks_standby = is_standby;
     s->deadline_ms = clock_steady_ms() + SEARCH_MS_MAX;
 }
 
 static bool recorded_ask(struct node_search *s, const struct link_options *o)
 {
     node_ask(s, o, true);
-    s->has_standby_answered |= s->region == NODE_SEARCH_STANDBY && address_is_in(&s->answered, o);
     return true;
+}
+
+static void standby_ask(struct node_search *s, const struct standby_nodes *nodes, bool logs_in)
+{
+    region_begin(s, true);
+    for (size_t i = 0; i < nodes->count; i++) {
+        char port[PORT_TEXT_SIZE];
+        struct link_options o = options_of(s, nodes->all[i].host, port);
+
+        o.no_login = !logs_in;
+        if (port_of(s, &nodes->all[i], false, port))
+            node_ask(s, &o, !logs_in);
+    }
 }
 
 void node_search_run(struct node_search *s, bool asks_named, bool asks_active)
 {
-    region_begin(s, NODE_SEARCH_ACTIVE);
+    for (size_t i = 0; i < s->contact->nodes.count; i++)
+        standby_nodes_add(&s->standby, s->contact->nodes.all[i]);
+    region_begin(s, false);
     if (asks_named) {
         struct link_options named = *s->link;
 
         named.timeout_s = REPLY_S_MAX;
         node_ask(s, &named, true);
     }
-    if (s->finds_standby)
-        recorded_walk(s, false, recorded_ask);
-    region_begin(s, NODE_SEARCH_STANDBY);
-    recorded_walk(s, false, recorded_ask);
-    region_begin(s, NODE_SEARCH_ACTIVE);
+    if (s->contact->nodes.count == 0)
+        backup_standby_add(s, &s->standby);
+    if (s->contact->is_unrecorded || s->contact->damage != NULL) /* a standby may have been added since the backup */
+        (void)active_walk(s, recorded_ask);
+    standby_ask(s, &s->standby, false);
+    region_begin(s, false);
     if (asks_active)
-        recorded_walk(s, false, recorded_ask);
-    buf_free(&s->asked);
-}
-
-static bool listed_ask(struct node_search *s, const struct link_options *o)
-{
-    struct link_options with_login = *o;
-
-    with_login.no_login = false;
-    node_ask(s, &with_login, false);
-    s->has_standby_answered |= address_is_in(&s->answered, o);
-    return true;
+        (void)active_walk(s, recorded_ask);
 }
 
 void node_search_log_in_at_standby(struct node_search *s)
 {
-    char *locked = s->locked[NODE_SEARCH_STANDBY];
-    char before[MANIFEST_ADDRESS_MAX];
-
-    if (locked[0] == '\0' || s->named_standby.size == 0)
+    if (s->locked.size == 0)
         return;
-    memcpy(before, locked, sizeof before);
-    locked[0] = '\0';
+    buf_clear(&s->asked);
     buf_append_slice(&s->asked, buf_slice(&s->answered));
-    region_begin(s, NODE_SEARCH_STANDBY);
-    (void)standby_lines_walk(s, buf_slice(&s->named_standby), false, listed_ask);
-    region_begin(s, NODE_SEARCH_STANDBY);
-    recorded_walk(s, false, recorded_ask);
-    if (locked[0] == '\0' && clock_steady_ms() > s->deadline_ms) /* some have not been asked again */
-        memcpy(locked, before, sizeof before);
-    buf_free(&s->asked);
+    standby_ask(s, &s->named_standby, true);
 }
 
 /* ---- Servers that cannot be asked ---- */
 
-static bool address_add_any(struct node_search *s, const struct link_options *o)
+void node_search_begin_probes(struct node_search *s)
 {
-    (void)address_add(&s->asked, o);
-    return true;
+    s->deadline_ms = clock_steady_ms() + SEARCH_MS_MAX;
 }
 
 /* A node in a rehearsal closes the connections of strangers at once, and so does a proxy without a server. */
-static bool recorded_probe(struct node_search *s, const struct link_options *o)
+static bool is_running(const struct node_search *s, const struct link_options *o)
 {
-    if (!address_add(&s->asked, o) || !link_is_accepted(o))
-        return true;
-    snprintf(s->probed, sizeof s->probed, strchr(o->host, ':') != NULL ? "[%s]:%s" : "%s:%s", o->host, o->port);
-    return false;
+    return clock_steady_ms() <= s->deadline_ms && link_is_accepted(o);
 }
 
-/* Once a standby node has answered, the TLS options are known to be right, and its other port must not count. */
-bool node_search_find_locked(struct node_search *s, enum node_search_region region, char out[MANIFEST_ADDRESS_MAX])
+enum node_outcome node_search_outcome(struct node_search *s, const struct standby_node *node, char address[MANIFEST_ADDRESS_MAX])
 {
-    memcpy(s->probed, s->locked[region], sizeof s->probed);
-    if (s->probed[0] == '\0') {
-        buf_append_slice(&s->asked, buf_slice(&s->answered));
-        region_begin(s, NODE_SEARCH_STANDBY);
-        if (region == NODE_SEARCH_ACTIVE)
-            recorded_walk(s, true, address_add_any);
-        region_begin(s, region);
-        recorded_walk(s, !s->has_standby_answered, recorded_probe);
-        buf_free(&s->asked);
+    char port[PORT_TEXT_SIZE];
+    const struct link_options o = options_of(s, node->host, port);
+
+    for (int other = 0; other < 2; other++) {
+        if (!port_of(s, node, other, port))
+            continue;
+        snprintf(address, MANIFEST_ADDRESS_MAX, strchr(o.host, ':') != NULL ? "[%s]:%s" : "%s:%s", o.host, port);
+        if (address_is_in(&s->answered, &o))
+            return NODE_ANSWERED;
+        if (address_is_in(&s->locked, &o))
+            return NODE_LOCKED;
+        if (is_running(s, &o))
+            return address_is_in(&s->late, &o) ? NODE_STALLED : NODE_LOCKED;
     }
-    memcpy(out, s->probed, sizeof s->probed);
-    return out[0] != '\0';
+    return NODE_ABSENT;
+}
+
+static bool is_no_unasked_server(struct node_search *s, const struct link_options *o)
+{
+    return !address_add(&s->asked, o) || !is_running(s, o);
+}
+
+bool node_search_has_unasked_active(struct node_search *s)
+{
+    buf_clear(&s->asked);
+    buf_append_slice(&s->asked, buf_slice(&s->answered));
+    node_search_begin_probes(s);
+    return !active_walk(s, is_no_unasked_server) && clock_steady_ms() <= s->deadline_ms;
 }
 
 void node_search_fini(struct node_search *s)
 {
+    standby_nodes_fini(&s->standby);
+    standby_nodes_fini(&s->named_standby);
+    buf_free(&s->asked);
     buf_free(&s->answered);
-    buf_free(&s->told_standby);
-    buf_free(&s->named_standby);
+    buf_free(&s->locked);
+    buf_free(&s->late);
 }

@@ -228,8 +228,9 @@ static enum err strangers_add(struct planning *p, const struct until *u, struct 
 /* Adds the sources of a moment to *out. node: as in struct question. ERR_NOT_FOUND: p->lacks says what is missing. */
 static enum err ask(struct planning *p, const struct until *u, size_t node, struct sources *out)
 {
+    const struct question q = {.backup = p->backup, .until = *u, .node = node, .ignores_doubts = true}; /* until handover_check */
     struct verdict v;
-    bool complete = verdict_at(p->judge, &(struct question){.backup = p->backup, .until = *u, .node = node}, &v);
+    bool complete = verdict_at(p->judge, &q, &v);
 
     for (size_t i = 0; complete && i < v.sources.count; i++)
         *sources_add(out, &p->backup->manifest, NULL) = v.sources.all[i];

@@ -1,5 +1,5 @@
 /*
- * running.c - judges what the nodes say (node_search.h), and what it means that some of them cannot be asked.
+ * running.c - judges what the nodes say (node_search.h) about archives that have stopped. promoted.c judges the standby.
  *
  * A copy of a repository is overdue too. So a master that archives without a fault, to whichever repository, is no reason to refuse,
  * unless it is in another region that has become active since.
@@ -12,8 +12,7 @@
 #include "persistence/restored.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/outbid.h"
-#include "persistence/timeline/standby_contact.h"
-#include "tools/snapshot/timeline/node_search.h"
+#include "tools/snapshot/timeline/promoted.h"
 #include "tools/snapshot/timeline/recent.h"
 
 #include <stdio.h>
@@ -35,12 +34,8 @@ struct search {
     size_t count;
     bool accepts_backups;
     bool has_archiving_master; /* then archiving has not been turned off for the whole owner */
-    bool knows_standby;        /* a node has told whether the standby has been promoted */
-    bool knows_promotion_time; /* `unrecorded` has the exact time */
-    bool sees_standby_cut_off; /* an active node has told that it does not reach its standby */
-    msec_t received_ms;        /* without a record: until when the promoted masters had all received the archived log */
-    bool has_record;
-    struct standby_record record;
+    struct standby_contact contact;
+    struct promoted_evidence evidence;
     struct node_search nodes;
 };
 
@@ -101,35 +96,22 @@ static bool is_unexplained(const struct search *s, const struct silence *silence
 /* A locked node of the active region causes only a warning, because the repository may be a copy. */
 static bool lock_warn(const struct search *s, const struct silence *silence)
 {
-    const bool is_active = s->nodes.locked[NODE_SEARCH_ACTIVE][0] != '\0' || s->knows_standby;
-    const char *locked = s->nodes.locked[is_active ? NODE_SEARCH_ACTIVE : NODE_SEARCH_STANDBY];
+    const bool is_active = s->nodes.locked_active[0] != '\0' || s->evidence.knows_all || s->evidence.knows_most;
+    const char *locked = is_active ? s->nodes.locked_active : s->nodes.locked_standby;
     const struct catalog_owner *o = &s->catalog->owners[s->owner];
     char time[TIMESTAMP_TEXT_MAX];
 
     if (locked[0] == '\0' || !is_unexplained(s, silence))
         return false;
-    if (o->unrecorded.suspicion == CATALOG_PROMOTION_CERTAIN)
+    if (o->unrecorded.reason[0] == '\0')
         fprintf(stderr,
                 "warning: a master of %s has not archived here since %s UTC, and a server that needs a password is running at %s. If it "
-                "has gone on with that data, later writes cannot be restored from this repository. To find out, " CATALOG_NAME_THAT_NODE
-                "\n",
+                "has gone on with that data, later writes cannot be restored from this repository. To find out, " NODE_SEARCH_ADVICE "\n",
                 o->id, timestamp_format(s->catalog->histories[silence->history].last_run->run.reached_ms, time), locked);
     return true;
 }
 
 /* ---- What a node says ---- */
-
-static bool info_is(const struct answer *info, const char *name, const char *value)
-{
-    const char *text = answer_info(info, name);
-
-    return strcspn(text, "\r") == strlen(value) && strncmp(text, value, strlen(value)) == 0;
-}
-
-static long long info_number(const struct answer *info, const char *name)
-{
-    return strtoll(answer_info(info, name), NULL, 10);
-}
 
 /* The newest of the node's histories that the catalog has, and up to where the node's log is that one's. CATALOG_NONE: there is none. */
 static size_t history_of(const struct catalog *c, const struct answer *info, lsn_t *end)
@@ -137,8 +119,8 @@ static size_t history_of(const struct catalog *c, const struct answer *info, lsn
     const char *id = answer_info(info, "master_replid"), *ancestors = answer_info(info, "master_ancestors"); /* "ID=END,ID=END" */
     char only[HISTORY_ID_BYTES + 32];
 
-    if (ancestors[0] == '\0' && info_number(info, "second_repl_offset") > 0) { /* a single one is not listed */
-        snprintf(only, sizeof only, "%.40s=%lld", answer_info(info, "master_replid2"), info_number(info, "second_repl_offset") - 1);
+    if (ancestors[0] == '\0' && answer_info_number(info, "second_repl_offset") > 0) { /* a single one is not listed */
+        snprintf(only, sizeof only, "%.40s=%lld", answer_info(info, "master_replid2"), answer_info_number(info, "second_repl_offset") - 1);
         ancestors = only;
     }
     *end = UINT64_MAX;
@@ -163,10 +145,11 @@ static size_t history_of(const struct catalog *c, const struct answer *info, lsn
 
 static bool archives_well(const struct answer *info, const struct catalog_run *last)
 {
-    const long long told_s = info_number(info, "archive_interval_seconds"); /* older versions do not tell it */
+    const long long told_s = answer_info_number(info, "archive_interval_seconds"); /* older versions do not tell it */
 
-    return info_is(info, "archive_enabled", "1") && info_is(info, "archive_last_error", "") && !info_is(info, "archive_restorable", "0") &&
-           info_number(info, "archive_lag_seconds") <= (told_s > 0 ? told_s : last->notes.interval_s) + RECENT_OVERDUE_MS / 1000;
+    return answer_info_is(info, "archive_enabled", "1") && answer_info_is(info, "archive_last_error", "") &&
+           !answer_info_is(info, "archive_restorable", "0") &&
+           answer_info_number(info, "archive_lag_seconds") <= (told_s > 0 ? told_s : last->notes.interval_s) + RECENT_OVERDUE_MS / 1000;
 }
 
 /* The operator has turned archiving off, and has gone on with backups alone. INFO has the time of a backup in whole seconds. */
@@ -175,15 +158,15 @@ static bool needs_no_archive(const struct search *s, const struct answer *info, 
     const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
     const bool has_later_backup = newest != NULL && newest->manifest.time_ms >= last->run.reached_ms;
 
-    return info_is(info, "archive_enabled", "0") && !info_is(info, "archive_restorable", "0") &&
-           info_number(info, "backup_saved_time") >= last->run.reached_ms / 1000 + !has_later_backup;
+    return answer_info_is(info, "archive_enabled", "0") && !answer_info_is(info, "archive_restorable", "0") &&
+           answer_info_number(info, "backup_saved_time") >= last->run.reached_ms / 1000 + !has_later_backup;
 }
 
 static bool has_more_log(const struct catalog_history *h, lsn_t end, const struct answer *info)
 {
     const lsn_t kept = h->last_run != NULL && h->last_run->run.reached > h->backed_up ? h->last_run->run.reached : h->backed_up;
 
-    return (lsn_t)info_number(info, "master_repl_offset") > (kept < end ? kept : end);
+    return (lsn_t)answer_info_number(info, "master_repl_offset") > (kept < end ? kept : end);
 }
 
 /* A shard has one master at a time, which may never have heard of a brief predecessor. Outside one, that would be another server. */
@@ -224,59 +207,11 @@ static bool is_discarded(const struct search *s, size_t history, lsn_t end)
 static bool is_promoted(const struct search *s, const struct answer *info, size_t history)
 {
     const struct catalog_backup *newest = s->catalog->owners[s->owner].newest;
-    const char *last_region = s->has_record ? s->record.region : newest != NULL ? newest->settings.region : "";
+    const char *last_region = s->contact.region[0] != '\0' ? s->contact.region : newest != NULL ? newest->settings.region : "";
     const uint64_t generation = s->catalog->histories[history].generation.number;
 
-    return info_is(info, "region_role", "active") && !info_is(info, "region_name", last_region) && generation != 0 &&
-           (uint64_t)info_number(info, "region_generation") > generation;
-}
-
-/* The time of the last archived frame that a node has received before it left a log at `end`. INT64_MAX: the archive ends earlier. */
-static msec_t received_until_ms(const struct catalog *c, size_t history, lsn_t end)
-{
-    msec_t received_ms = INT64_MAX;
-
-    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
-        msec_t time_ms = INT64_MAX;
-
-        if (!catalog_descends(c, r->history, history, &(lsn_t){0}))
-            continue;
-        if (catalog_frames(c, r, end > 0 ? end - 1 : 0, time_take, &time_ms) != OK)
-            time_ms = r->run.begun_ms;
-        received_ms = time_ms < received_ms ? time_ms : received_ms;
-    }
-    return received_ms;
-}
-
-/* Only the first masters of a generation know when it began, and only until they restart. The others tell a later time. */
-static void promotion_note(struct search *s, const struct answer *info, const char *address, size_t history, lsn_t end)
-{
-    struct catalog_promotion *p = &s->catalog->owners[s->owner].unrecorded;
-    const msec_t told_ms = info_number(info, "region_active_since_ms"), since_ms = told_ms > 0 ? told_ms : INT64_MAX;
-
-    if ((uint64_t)info_number(info, "region_generation") <= generations_newest(s->catalog, s->owner))
-        return;
-    s->knows_promotion_time |= info_is(info, "region_active_since_exact", "1");
-    if (!s->has_record) {
-        const msec_t received_ms = received_until_ms(s->catalog, history, end);
-
-        s->received_ms = received_ms < s->received_ms ? received_ms : s->received_ms;
-    }
-    if (p->at[0] == '\0' || since_ms < p->since_ms) {
-        *p = (struct catalog_promotion){.since_ms = since_ms};
-        snprintf(p->at, sizeof p->at, "%s", address);
-    }
-}
-
-/* A node of the newest generation knows it if it reaches most of the standby, because a promotion needs a majority. */
-static bool knows_standby(const struct search *s, const struct answer *info)
-{
-    const uint64_t generation = (uint64_t)info_number(info, "region_generation"), newest = generations_newest(s->catalog, s->owner);
-    const long long reachable = info_number(info, "region_standby_nodes_reachable");
-
-    if (generation != newest)
-        return generation < newest || info_is(info, "role", "master");
-    return 2 * reachable > info_number(info, "region_standby_nodes");
+    return answer_info_is(info, "region_role", "active") && !answer_info_is(info, "region_name", last_region) && generation != 0 &&
+           (uint64_t)answer_info_number(info, "region_generation") > generation;
 }
 
 /* Returns whether the node is one of the owner's. */
@@ -284,23 +219,24 @@ static bool node_judge(void *search, const struct answer *info, const char *addr
 {
     struct search *s = search;
     const struct catalog *c = s->catalog;
+    const uint64_t newest = generations_newest(c, s->owner);
     lsn_t end;
     const size_t history = history_of(c, info, &end);
 
     if (history == CATALOG_NONE || c->histories[history].owner != s->owner)
         return false;
-    s->knows_standby |= knows_standby(s, info) || info_is(info, "region_rehearsal", "1");
-    s->sees_standby_cut_off |= !knows_standby(s, info) && info_number(info, "region_standby_nodes") > 0;
-    if (info_is(info, "region_rehearsal", "1"))
+    promoted_note_node(&s->evidence, info, newest);
+    if (answer_info_is(info, "region_rehearsal", "1"))
         return false;
     if (is_promoted(s, info, history) &&
-        ((uint64_t)info_number(info, "region_generation") == c->options.ignored_generation || is_discarded(s, history, end)))
+        ((uint64_t)answer_info_number(info, "region_generation") == c->options.ignored_generation || is_discarded(s, history, end)))
         return false;
-    if (!info_is(info, "role", "master") || info_is(info, "region_role", "standby"))
+    if (!answer_info_is(info, "role", "master") || answer_info_is(info, "region_role", "standby"))
         return true;
-    if (is_promoted(s, info, history) && has_more_log(&c->histories[history], end, info))
-        promotion_note(s, info, address, history, end);
-    s->has_archiving_master |= info_is(info, "archive_enabled", "1");
+    if (is_promoted(s, info, history) && has_more_log(&c->histories[history], end, info) &&
+        (uint64_t)answer_info_number(info, "region_generation") > newest)
+        promoted_note_master(&s->evidence, info, address, standby_contact_received_ms(c, history, end));
+    s->has_archiving_master |= answer_info_is(info, "archive_enabled", "1");
     for (struct silence *silence = s->silences; silence < s->silences + s->count; silence++) {
         const struct catalog_run *last = c->histories[silence->history].last_run;
 
@@ -318,65 +254,6 @@ static bool node_judge(void *search, const struct answer *info, const char *addr
     return true;
 }
 
-/* ---- A standby that has not told whether it was promoted ---- */
-
-/* A standby that has outlived the active region has probably been promoted. */
-static bool has_lost_active_region(const struct search *s)
-{
-    if (s->nodes.has_found_own || s->nodes.locked[NODE_SEARCH_ACTIVE][0] != '\0')
-        return false;
-    for (const struct silence *silence = s->silences; silence != s->silences + s->count; silence++)
-        if (is_unexplained(s, silence))
-            return true;
-    return false;
-}
-
-/* If nothing runs at the standby's addresses, it is taken for lost. Otherwise an outage of the standby would prevent every restore. */
-static void standby_suspect(struct search *s, msec_t until_ms)
-{
-    const uint64_t generation = generations_newest(s->catalog, s->owner);
-    const msec_t heard_ms = standby_contact_until(s->catalog, s->owner, generation);
-    const bool is_cut_off = heard_ms < until_ms || (!s->has_record && s->sees_standby_cut_off && until_ms == INT64_MAX);
-    struct catalog_owner *o = &s->catalog->owners[s->owner];
-    struct catalog_promotion p = {.since_ms = heard_ms, .suspicion = is_cut_off ? CATALOG_STANDBY_CUT_OFF : CATALOG_ACTIVE_REGION_GONE};
-    char time[TIMESTAMP_TEXT_MAX];
-
-    if ((is_cut_off || has_lost_active_region(s)) && node_search_find_locked(&s->nodes, NODE_SEARCH_STANDBY, p.at) &&
-        (is_cut_off || !node_search_find_locked(&s->nodes, NODE_SEARCH_ACTIVE, (char[MANIFEST_ADDRESS_MAX]){})))
-        o->unrecorded = p;
-    else if (heard_ms < until_ms)
-        fprintf(stderr,
-                "warning: the masters of %s have not heard their standby region since %s UTC, and most of it does not answer here either. "
-                "If it has been promoted since, its writes cannot be restored from this repository\n",
-                o->id, timestamp_format(heard_ms, time));
-    else if (s->nodes.finds_standby && (s->sees_standby_cut_off || !s->nodes.has_found_own))
-        fprintf(stderr,
-                "warning: the masters of %s are older than version 0.9, and do not record whether they hear a standby region. If "
-                "one has been promoted, its writes cannot be restored from this repository. To find out, choose one of its nodes, "
-                "and " CATALOG_NAME_THAT_NODE "\n",
-                o->id);
-}
-
-/* A promotion of unknown time may have directly followed the last contact between the regions. */
-static void standby_judge(struct search *s, msec_t until_ms)
-{
-    struct catalog_promotion *p = &s->catalog->owners[s->owner].unrecorded;
-
-    if (p->at[0] == '\0' && !s->knows_standby)
-        node_search_log_in_at_standby(&s->nodes);
-    if (p->at[0] != '\0' && !s->knows_promotion_time) {
-        const msec_t heard_ms =
-            s->has_record ? standby_contact_until(s->catalog, s->owner, generations_newest(s->catalog, s->owner)) : s->received_ms;
-
-        p->since_ms = heard_ms < p->since_ms ? heard_ms : p->since_ms;
-    } else if (p->at[0] == '\0' && !s->knows_standby && !s->nodes.has_found_rehearsal) {
-        standby_suspect(s, until_ms);
-    }
-    if (p->suspicion != CATALOG_PROMOTION_CERTAIN && s->nodes.named_problem[0] != '\0')
-        fprintf(stderr, "warning: the named node cannot be asked: %s\n", s->nodes.named_problem);
-    standby_contact_find_doubts(s->catalog, s->owner, p->at[0] != '\0' && p->suspicion == CATALOG_PROMOTION_CERTAIN);
-}
-
 /* ---- All of it ---- */
 
 static void history_mark(struct catalog_history *h, const char *master)
@@ -387,21 +264,25 @@ static void history_mark(struct catalog_history *h, const char *master)
 
 static void search_run(struct search *s, struct running_access access, msec_t until_ms)
 {
-    if (s->count == 0 && generations_newest(s->catalog, s->owner) == 0)
+    const uint64_t newest = generations_newest(s->catalog, s->owner);
+    struct promoted_question q = {.until_ms = until_ms};
+
+    if (s->count == 0 && newest == 0)
         return;
-    s->received_ms = INT64_MAX;
-    s->has_record = standby_contact_last_record(s->catalog, s->owner, &s->record);
+    standby_contact_find(s->catalog, s->owner, newest, &s->contact);
     s->nodes = (struct node_search){.catalog = s->catalog,
                                     .owner = s->owner,
                                     .link = access.link,
-                                    .standby_nodes = buf_slice(&s->record.nodes),
+                                    .contact = &s->contact,
+                                    .expects_own = !access.is_target,
                                     .context = s,
                                     .judge = node_judge};
-    s->nodes.finds_standby = !s->has_record && standby_contact_is_unrecorded(s->catalog, s->owner);
     node_search_run(&s->nodes, access.logs_in, s->count > 0);
-    standby_judge(s, until_ms);
+    for (size_t i = 0; i < s->count; i++)
+        q.is_active_missing |= is_unexplained(s, &s->silences[i]);
+    promoted_judge(s->catalog, &s->nodes, &s->evidence, q);
     node_search_fini(&s->nodes);
-    standby_record_fini(&s->record);
+    standby_contact_fini(&s->contact);
     err_clear();
 }
 

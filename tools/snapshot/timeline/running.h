@@ -17,11 +17,12 @@
 struct running_access {
     const struct link_options *link; /* for TLS; may be NULL */
     bool logs_in;                    /* at that node, which the operator has named, and at the masters of its cluster or group */
+    bool is_target;                  /* that node is to get the restored keys, so it need not be one of the owner's */
     bool accepts_backups;            /* an operator may have chosen backups without an archive; a restore still lacks the later writes */
 };
 
 /*
- * Sets `running_at` and `doubtful_ms` of the owner's histories and its `unrecorded`, and warns of each overdue archive that remains
+ * Sets `running_at` of the owner's histories and its `unrecorded`, and warns of each overdue archive that remains
  * unexplained. It takes up to 10 s a region.
  */
 void running_ask(struct catalog *c, size_t owner, struct running_access access);
