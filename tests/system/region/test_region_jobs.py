@@ -118,6 +118,20 @@ def _() -> None:
         expect_keys(r.east[:1], 1)
 
 
+@test("remove makes a standby forget a node whose removal it has missed", seconds=240)
+def _() -> None:
+    with RegionCluster(shards=1, replicas=1) as r:
+        r.wait_caught_up()
+        r.cut_off(r.west)
+        stale, stale_id = r.east[1], r.east[1].id
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "0", 60, "the standby is out of reach")
+        r.kill([stale])
+        must(r.east[0], "CLUSTER", "FORGET", stale_id)
+        true(stale_id.encode() in must(r.west[0], "CLUSTER", "NODES"), "the standby still lists the node")
+        says(tool("remove", r.west[0].address, stale.address), "Make the standby region forget")
+        true(stale_id.encode() not in must(r.west[0], "CLUSTER", "NODES"), "it has forgotten the node")
+
+
 @test("a cluster is created with a standby, and both regions grow, change their nodes and settings, and shrink", seconds=600)
 def _() -> None:
     with machines(cluster=True) as start:
