@@ -170,7 +170,7 @@ msec_t catalog_line_seen_ms(const struct catalog *c, size_t first)
 
 bool catalog_same_series(const struct catalog *c, const struct catalog_backup *a, const struct catalog_backup *b)
 {
-    return a->owner == b->owner && a->partial == b->partial && a->superseded == b->superseded &&
+    return a->owner == b->owner && a->partial == b->partial && a->superseded == b->superseded && a->is_doubtful == b->is_doubtful &&
            (!a->partial || catalog_root(c, a->histories[0]) == catalog_root(c, b->histories[0]));
 }
 

@@ -92,8 +92,9 @@ struct catalog_backup {
     struct settings settings; /* of its first node */
     size_t *histories;        /* by node */
     size_t owner;
-    bool partial;    /* of one shard of a cluster that has more */
-    bool superseded; /* it is never the latest: it was taken in a region that had been replaced, or is outdated */
+    bool partial;     /* of one shard of a cluster that has more */
+    bool superseded;  /* it is never the latest: it was taken in a region that had been replaced, or is outdated */
+    bool is_doubtful; /* its region may have been replaced by then (struct catalog_doubt) */
     /* Its data may be older than its time (stale.h). */
     bool may_lag;
     bool outdated;      /* an earlier backup has newer data, or a later master has gone on with such */

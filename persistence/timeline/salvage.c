@@ -6,7 +6,6 @@
 #include "base/alloc.h"
 #include "persistence/timeline/ranges.h"
 #include "persistence/timeline/stale.h"
-#include "persistence/timeline/standby_contact.h"
 
 #include <stdlib.h>
 
@@ -74,12 +73,6 @@ static void order(const struct catalog *c, const struct catalog_backup *b, struc
     free(ranks);
 }
 
-/* Only a backup that may lag, or one of a region that may have been replaced, can lack its own moment. */
-static bool may_lack_own_moment(const struct catalog *c, size_t owner, const struct catalog_backup *b)
-{
-    return b->may_lag || standby_contact_doubt_at(c, owner, b->manifest.time_ms) != NULL;
-}
-
 /* Returns whether some slots have never been complete. */
 static bool go_back(const struct catalog *c, size_t owner, struct question q, struct salvage *out)
 {
@@ -94,8 +87,9 @@ static bool go_back(const struct catalog *c, size_t owner, struct question q, st
         if (moments[i] > q.until.time_ms)
             continue;
         earlier.until = until_time(moments[i] - 1);
-        if (moments[i] <= stale_first_ms(earlier.backup))
-            earlier.backup = may_lack_own_moment(c, owner, earlier.backup) ? sources_backup_before(c, owner, &earlier.until, 0) : NULL;
+        if (moments[i] <= stale_first_ms(earlier.backup)) /* only these two kinds of backup can lack their own moment */
+            earlier.backup =
+                earlier.backup->may_lag || earlier.backup->is_doubtful ? sources_backup_before(c, owner, &earlier.until, 0) : NULL;
         if (earlier.backup == NULL)
             break;
         left = take_complete(judge, &earlier, out);
@@ -110,7 +104,7 @@ enum err salvage_find(const struct catalog *c, size_t owner, const struct questi
     struct question trusting = *q;
     bool left = go_back(c, owner, *q, out);
 
-    if (left && standby_contact_doubt_at(c, owner, q->backup->manifest.time_ms) != NULL) { /* every backup is in doubt */
+    if (left && q->backup->is_doubtful) { /* every backup is in doubt */
         sources_free(&out->sources);
         trusting.ignores_doubts = true;
         left = go_back(c, owner, trusting, out);

@@ -209,6 +209,15 @@ void standby_contact_fini(struct standby_contact *contact)
     standby_nodes_fini(&contact->nodes);
 }
 
+msec_t standby_contact_until_ms(const struct catalog *c, size_t owner)
+{
+    struct standby_contact contact;
+
+    standby_contact_find(c, owner, generations_newest(c, owner), &contact);
+    standby_contact_fini(&contact);
+    return contact.until_ms;
+}
+
 static bool time_take(void *time_ms, const struct frame *f)
 {
     *(msec_t *)time_ms = f->head.time_ms;
@@ -352,6 +361,8 @@ void standby_contact_find_doubts(struct catalog *c)
         c->histories[g.runs[0]->history].doubt = doubt_of(&g);
         free(g.runs);
     }
+    for (struct catalog_backup *b = c->backups; b != c->backups + c->backup_count; b++)
+        b->is_doubtful = b->damage == NULL && standby_contact_doubt_at(c, b->owner, b->manifest.time_ms) != NULL;
     err_clear();
 }
 

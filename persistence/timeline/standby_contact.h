@@ -27,6 +27,9 @@ struct standby_contact {
 void standby_contact_find(const struct catalog *c, size_t owner, uint64_t generation, struct standby_contact *out);
 void standby_contact_fini(struct standby_contact *contact);
 
+/* Only `until_ms`, of the newest generation. */
+msec_t standby_contact_until_ms(const struct catalog *c, size_t owner);
+
 /*
  * The time of the last archived frame that a node has received before it left a history at `end`. It is INT64_MAX if the archive ends
  * earlier.
@@ -34,8 +37,8 @@ void standby_contact_fini(struct standby_contact *contact);
 msec_t standby_contact_received_ms(const struct catalog *c, size_t history, lsn_t end);
 
 /*
- * Sets `doubt` where a region has been replaced by one that did not archive here. That shows when its nodes have followed the other region,
- * or when it has become active again.
+ * Sets `doubt` and `is_doubtful` where a region has been replaced by one that did not archive here. That shows when its nodes have
+ * followed the other region, or when it has become active again.
  */
 void standby_contact_find_doubts(struct catalog *c);
 

@@ -424,6 +424,15 @@ static void doubts_check(struct judge *j, msec_t time_ms)
                      time);
 }
 
+void verdict_of_region(struct judge *j, msec_t time_ms, struct lacks *out)
+{
+    memset(out, 0, sizeof *out);
+    j->lacks = out;
+    promotion_check(j, &(struct question){.until = until_time(time_ms)});
+    if (out->first == LACK_NONE)
+        doubts_check(j, time_ms);
+}
+
 bool verdict_at(struct judge *j, const struct question *q, struct verdict *out)
 {
     bool complete[SLOTS];

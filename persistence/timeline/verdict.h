@@ -38,6 +38,9 @@ struct verdict {
 /* Returns whether nothing is missing. */
 bool verdict_at(struct judge *j, const struct question *q, struct verdict *out);
 
+/* The part of a verdict that matters for a backup alone: whether another region may have been active at that time. */
+void verdict_of_region(struct judge *j, msec_t time_ms, struct lacks *out);
+
 /* Whether the archive says which node had which slot after this backup. Older versions did not record that. */
 bool verdict_knows_slots(const struct judge *j, const struct catalog_backup *b);
 

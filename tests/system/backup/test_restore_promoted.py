@@ -456,6 +456,40 @@ def _() -> None:
         expect_lasting_gap()
 
 
+@test("a backup that the old region takes after a promotion is not silently the latest, and does not prune the one before", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1))
+    with r:
+        back_up(r, repository)
+        run_on_in_east(r)
+        promote_beside_east(r)
+        repository.backup(r.east[0])
+        wait_archived(r)
+        refused(repository, RUNNING)
+        r.exchange_roles()
+        r.reconnect(r.west)
+        wait_until(lambda: "(possibly replaced region)" in repository.run("list"), 60, "the old master records the promotion", 0.5)
+        r.kill(r.nodes)
+        refused(repository, LASTING_GAP)
+        equal(keys(repository, "--allow-incomplete"), "east")
+        repository.run("prune", "--keep-last=1")
+        equal(len(json.loads(repository.run("list", "--json"))["backups"]), 2)
+
+
+@test("verify reports a region that has become active and has a backup, but does not archive", seconds=240)
+def _() -> None:
+    repository = archive_in_east(r := RegionCluster(shards=1))
+    with r:
+        back_up(r, repository)
+        r.switchover()
+        r.settle()
+        repository.backup(west := r.west[0])
+        true(RUNNING in repository.run("verify", status=1), "its later writes cannot be restored")
+        tool("config", west.address, "set", "archive-repository", "", "--region", "west")
+        repository.backup(west)
+        repository.run("verify", f"--port={west.port}")
+
+
 @test("a standby that needs a password and has outlived the active region may have been promoted", seconds=240)
 def _() -> None:
     repository = archive_in_east(r := RegionCluster(shards=1))

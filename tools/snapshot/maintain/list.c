@@ -4,7 +4,6 @@
 #include "tools/snapshot/client/parts.h"
 
 #include "base/timestamp.h"
-#include "persistence/timeline/generations.h"
 #include "persistence/timeline/ranges.h"
 #include "persistence/timeline/unarchived.h"
 #include "persistence/timeline/stale.h"
@@ -45,12 +44,8 @@ static bool shows_owner(const struct listing *l, size_t owner)
 /* After this time, only the running nodes can tell whether the archive is that of the active region. 0: there is no such time. */
 static msec_t standby_silent_ms(const struct catalog *c, size_t owner)
 {
-    struct standby_contact contact;
-    msec_t silent_ms;
+    const msec_t silent_ms = standby_contact_until_ms(c, owner);
 
-    standby_contact_find(c, owner, generations_newest(c, owner), &contact);
-    silent_ms = contact.until_ms;
-    standby_contact_fini(&contact);
     return silent_ms != STANDBY_IN_CONTACT && standby_contact_doubt_at(c, owner, INT64_MAX) == NULL ? silent_ms : 0;
 }
 
@@ -105,6 +100,8 @@ static const char *remark_on(const struct catalog *c, const struct catalog_backu
         return b->outdated ? " (outdated)" : " (replaced region)";
     if (c->histories[b->histories[0]].discarded)
         return " (discarded promotion)";
+    if (b->is_doubtful)
+        return " (possibly replaced region)";
     return stale_replaced_ms(c, b) != 0 ? " (replaced master)" : "";
 }
 
@@ -169,6 +166,8 @@ static void json_backup(const struct catalog *c, const struct catalog_backup *b)
         json_time("time", m->time_ms);
         if (b->superseded)
             printf(", \"%s\": true", b->outdated ? "outdated" : "replaced_region");
+        if (b->is_doubtful)
+            printf(", \"possibly_replaced_region\": true");
         if (stale_replaced_ms(c, b) != 0)
             printf(", \"replaced_master\": true");
         printf(", \"nodes\": %zu, \"partial\": %s, \"files\": %zu, \"bytes\": %" PRIu64, m->count, b->partial ? "true" : "false",

@@ -8,6 +8,7 @@
 #include "persistence/frame.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/stale.h"
+#include "persistence/timeline/standby_contact.h"
 #include "persistence/timeline/verdict.h"
 #include "persistence/timeline/way.h"
 #include "tools/snapshot/common/progress.h"
@@ -416,6 +417,29 @@ static enum err handover_check(const struct planning *p, bool is_last)
     return OK;
 }
 
+/* A region that is cut off goes on taking backups after a promotion. The nodes are asked only if the standby was silent at that time. */
+static enum err latest_backup_check(const struct planning *p)
+{
+    const msec_t time_ms = p->backup->manifest.time_ms;
+    struct judge *judge;
+    struct lacks lacks;
+
+    if (p->o->is_inspection)
+        return OK;
+    if (p->backup->is_doubtful || standby_contact_until_ms(p->c, p->owner) < time_ms)
+        running_ask_standby(p->plan->catalog, p->owner, p->o->access, time_ms);
+    judge = judge_new(p->c, p->owner);
+    verdict_of_region(judge, time_ms, &lacks);
+    judge_free(judge);
+    if (lacks.first == LACK_NONE)
+        return OK;
+    if (!p->o->allow_incomplete)
+        return err_set(ERR_INVALID, "backup %s may be of a replaced region, so name a backup, or add --allow-incomplete: %s",
+                       p->backup->name, lacks.reason);
+    fprintf(stderr, "warning: %s\n", lacks.reason);
+    return OK;
+}
+
 /* ---- All of it ---- */
 
 static enum err entry_check(const struct planning *p)
@@ -461,7 +485,7 @@ static enum err choose(struct planning *p)
     p->plan->owner = p->owner;
     if (!p->plan->until.wanted) {
         as_it_is(p->plan);
-        return OK;
+        return strcmp(p->o->name, "latest") == 0 ? latest_backup_check(p) : OK;
     }
     if (p->c->log_damage != NULL)
         return err_set(ERR_CORRUPT, "the archived log is damaged (%s): restore a backup without --until", p->c->log_damage);

@@ -214,6 +214,20 @@ static bool is_promoted(const struct search *s, const struct answer *info, size_
            (uint64_t)answer_info_number(info, "region_generation") > generation;
 }
 
+/* A backup of a region that has become active ends the old region's archive. It does not show that the operator wants no archive. */
+static bool has_only_backups(const struct search *s, size_t history)
+{
+    const struct catalog_history *h = &s->catalog->histories[history];
+
+    return h->last_run == NULL && h->generation.number > 1 && catalog_archives(s->catalog, s->owner);
+}
+
+static void history_mark(struct catalog_history *h, const char *master)
+{
+    if (h->running_at == NULL)
+        h->running_at = xstrdup(master);
+}
+
 /* Returns whether the node is one of the owner's. */
 static bool node_judge(void *search, const struct answer *info, const char *address)
 {
@@ -236,6 +250,8 @@ static bool node_judge(void *search, const struct answer *info, const char *addr
     if (is_promoted(s, info, history) && has_more_log(&c->histories[history], end, info) &&
         (uint64_t)answer_info_number(info, "region_generation") > newest)
         promoted_note_master(&s->evidence, info, address, standby_contact_received_ms(c, history, end));
+    if (has_only_backups(s, history) && answer_info_is(info, "archive_enabled", "0") && answer_info_is(info, "archive_restorable", "0"))
+        history_mark(&s->catalog->histories[history], address);
     s->has_archiving_master |= answer_info_is(info, "archive_enabled", "1");
     for (struct silence *silence = s->silences; silence < s->silences + s->count; silence++) {
         const struct catalog_run *last = c->histories[silence->history].last_run;
@@ -256,15 +272,11 @@ static bool node_judge(void *search, const struct answer *info, const char *addr
 
 /* ---- All of it ---- */
 
-static void history_mark(struct catalog_history *h, const char *master)
-{
-    if (h->running_at == NULL)
-        h->running_at = xstrdup(master);
-}
-
 static void search_run(struct search *s, struct running_access access, msec_t until_ms)
 {
     const uint64_t newest = generations_newest(s->catalog, s->owner);
+    const struct catalog_backup *backup = s->catalog->owners[s->owner].newest;
+    const bool lacks_archive = until_ms == INT64_MAX && backup != NULL && has_only_backups(s, backup->histories[0]);
     struct promoted_question q = {.until_ms = until_ms};
 
     if (s->count == 0 && newest == 0)
@@ -277,7 +289,7 @@ static void search_run(struct search *s, struct running_access access, msec_t un
                                     .expects_own = !access.is_target,
                                     .context = s,
                                     .judge = node_judge};
-    node_search_run(&s->nodes, access.logs_in, s->count > 0);
+    node_search_run(&s->nodes, access.logs_in, s->count > 0 || lacks_archive);
     for (size_t i = 0; i < s->count; i++)
         q.is_active_missing |= is_unexplained(s, &s->silences[i]);
     promoted_judge(s->catalog, &s->nodes, &s->evidence, q);
