@@ -21,6 +21,7 @@
  *   region <name>              only if the node has one
  *   neighbour <host:port>      for its master and for each connected replica
  *   standby-node <host:port>   for each standby node of its cluster or group; `standby-node-tls` has the TLS port
+ *   standby-heard <unix ms>    after the lines of such a node, only if it is not answering: when it last did; 0: never
  */
 #ifndef CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H
 #define CAIRN_PERSISTENCE_TIMELINE_SETTINGS_H

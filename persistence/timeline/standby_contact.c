@@ -134,13 +134,18 @@ static int by_time(const void *a, const void *b)
     return (*(const msec_t *)a > *(const msec_t *)b) - (*(const msec_t *)a < *(const msec_t *)b);
 }
 
-/* Rule 2. Moves the earliest answer of any node to the time from which enough of them have been silent. */
-static void enough_silent_find(const struct generation *g, msec_t rounds_apart_ms, struct standby_contact *contact)
+/* The fewest shards that the cluster has had since a time, as far as its two ends show. */
+static size_t shards_since(const struct generation *g, msec_t time_ms, msec_t rounds_apart_ms)
+{
+    const size_t first = shards_at(g, time_ms), last = shards_at(g, later_of(time_ms, g->runs[0]->run.reached_ms - rounds_apart_ms));
+
+    return first < last ? first : last;
+}
+
+/* Rule 2. Finds the time from which enough nodes have been silent. There is at least one node. */
+static void enough_silent_find(size_t shards, struct standby_contact *contact)
 {
     const struct standby_nodes *nodes = &contact->nodes;
-    const size_t first = shards_at(g, contact->until_ms);
-    const size_t last = shards_at(g, later_of(contact->until_ms, g->runs[0]->run.reached_ms - rounds_apart_ms));
-    const size_t shards = first < last ? first : last;
     msec_t *heard_ms = xcalloc(nodes->count, sizeof *heard_ms);
 
     contact->fewest_promoted = shards == 0 ? 1 : shards < nodes->count ? shards : nodes->count;
@@ -191,9 +196,27 @@ static void contact_find(const struct generation *g, struct standby_contact *out
             out->until_ms = answers_add(&out->nodes, r, speaks_until_ms(g, r, unarchived_is_open_end(g->catalog, r), rounds_apart_ms));
     }
     if (out->until_ms != STANDBY_IN_CONTACT && out->nodes.count > 0)
-        enough_silent_find(g, rounds_apart_ms, out);
+        enough_silent_find(shards_since(g, out->until_ms, rounds_apart_ms), out);
     if (out->until_ms == STANDBY_IN_CONTACT)
         out->damage = NULL;
+}
+
+/* Without an archive, only the newest backup shows whether the standby was answering. */
+static void backup_contact_find(const struct generation *g, struct standby_contact *out)
+{
+    const struct catalog_backup *b = g->catalog->owners[g->owner].newest;
+    struct buf settings = {};
+
+    if (b == NULL || g->number == 0 || b->settings.generation.number != g->number)
+        return;
+    if (stored_read_small(g->catalog->stored, &b->manifest.nodes[0], SETTINGS_PATH, &settings) == OK) /* the catalog has read it before */
+        standby_nodes_parse_settings(&out->nodes, buf_slice(&settings));
+    buf_free(&settings);
+    for (size_t i = 0; i < out->nodes.count; i++)
+        out->nodes.all[i].heard_ms = later_of(out->nodes.all[i].heard_ms, g->began_ms);
+    out->replacement_ms = g->number > 1 ? g->began_ms : 0;
+    if (out->nodes.count > 0)
+        enough_silent_find(b->manifest.count, out);
 }
 
 void standby_contact_find(const struct catalog *c, size_t owner, uint64_t generation, struct standby_contact *out)
@@ -201,21 +224,14 @@ void standby_contact_find(const struct catalog *c, size_t owner, uint64_t genera
     const struct generation g = generation_gather(c, owner, generation);
 
     contact_find(&g, out);
+    if (g.count == 0)
+        backup_contact_find(&g, out);
     free(g.runs);
 }
 
 void standby_contact_fini(struct standby_contact *contact)
 {
     standby_nodes_fini(&contact->nodes);
-}
-
-msec_t standby_contact_until_ms(const struct catalog *c, size_t owner)
-{
-    struct standby_contact contact;
-
-    standby_contact_find(c, owner, generations_newest(c, owner), &contact);
-    standby_contact_fini(&contact);
-    return contact.until_ms;
 }
 
 static bool time_take(void *time_ms, const struct frame *f)
@@ -238,6 +254,11 @@ msec_t standby_contact_received_ms(const struct catalog *c, size_t history, lsn_
             time_ms = r->run.begun_ms;
         received_ms = earlier_of(received_ms, time_ms);
     }
+    for (const struct catalog_backup *b = c->backups; b != c->backups + c->backup_count; b++)
+        for (size_t i = 0; b->damage == NULL && i < b->manifest.count; i++)
+            if (b->settings.generation.number == c->histories[history].generation.number && b->manifest.nodes[i].position > end &&
+                catalog_descends(c, b->histories[i], history, &(lsn_t){0}))
+                received_ms = earlier_of(received_ms, b->manifest.time_ms - 1);
     return received_ms;
 }
 

@@ -23,16 +23,13 @@ struct standby_contact {
     bool is_unrecorded;         /* the last master is of version 0.8, which keeps no record although it may have a standby */
 };
 
-/* The texts belong to the catalog. */
+/* The texts belong to the catalog. standby_contact_fini frees only the nodes. */
 void standby_contact_find(const struct catalog *c, size_t owner, uint64_t generation, struct standby_contact *out);
 void standby_contact_fini(struct standby_contact *contact);
 
-/* Only `until_ms`, of the newest generation. */
-msec_t standby_contact_until_ms(const struct catalog *c, size_t owner);
-
 /*
- * The time of the last archived frame that a node has received before it left a history at `end`. It is INT64_MAX if the archive ends
- * earlier.
+ * The time of the last archived frame that a node has received before it left a history at `end`. Without an archive, it is just before the
+ * first backup that has more. It is INT64_MAX if the repository has nothing beyond `end`.
  */
 msec_t standby_contact_received_ms(const struct catalog *c, size_t history, lsn_t end);
 

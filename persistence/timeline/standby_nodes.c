@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#define SETTING_HEARD "standby-heard "
+
 void standby_nodes_fini(struct standby_nodes *list)
 {
     for (size_t i = 0; i < list->count; i++)
@@ -57,10 +59,12 @@ void standby_nodes_format_settings(const struct standby_nodes *list, size_t byte
             buf_append_format(out, STANDBY_SETTING "%s:%u\n", n->host, n->port);
         if (n->tls_port != 0)
             buf_append_format(out, STANDBY_SETTING_TLS "%s:%u\n", n->host, n->tls_port);
+        if (n->heard_ms != STANDBY_IN_CONTACT)
+            buf_append_format(out, SETTING_HEARD "%lld\n", (long long)n->heard_ms);
     }
 }
 
-bool standby_nodes_parse_setting(struct standby_nodes *list, struct slice line, msec_t heard_ms)
+bool standby_nodes_parse_address(struct standby_nodes *list, struct slice line, msec_t heard_ms)
 {
     struct standby_node *last = list->count > 0 ? &list->all[list->count - 1] : NULL;
     const bool is_tls = slice_skip(&line, STANDBY_SETTING_TLS);
@@ -83,4 +87,17 @@ bool standby_nodes_parse_setting(struct standby_nodes *list, struct slice line, 
                                                       .heard_ms = heard_ms});
     buf_free(&host);
     return true;
+}
+
+void standby_nodes_parse_settings(struct standby_nodes *list, struct slice text)
+{
+    while (text.size > 0) {
+        struct slice line = slice_take(&text, '\n');
+        msec_t heard_ms;
+
+        if (!slice_skip(&line, SETTING_HEARD))
+            (void)standby_nodes_parse_address(list, line, STANDBY_IN_CONTACT);
+        else if (list->count > 0 && num_parse_i64(line, &heard_ms))
+            list->all[list->count - 1].heard_ms = heard_ms;
+    }
 }

@@ -34,8 +34,11 @@ struct standby_node *standby_nodes_find(const struct standby_nodes *list, const 
 /* Adds the nodes that the list lacks, and gives them this time. */
 void standby_nodes_merge(struct standby_nodes *list, const struct standby_nodes *more, msec_t heard_ms);
 
-/* Writes and reads the lines of a backup's settings (settings.h). The parser returns false for any other line. */
+/* Writes and reads the lines of a backup's settings (settings.h). Other lines are ignored. */
 void standby_nodes_format_settings(const struct standby_nodes *list, size_t bytes_enough, struct buf *out);
-bool standby_nodes_parse_setting(struct standby_nodes *list, struct slice line, msec_t heard_ms);
+void standby_nodes_parse_settings(struct standby_nodes *list, struct slice text);
+
+/* Reads one of those lines with an address. Returns false for any other line. */
+bool standby_nodes_parse_address(struct standby_nodes *list, struct slice line, msec_t heard_ms);
 
 #endif

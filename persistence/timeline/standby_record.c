@@ -102,7 +102,7 @@ static bool line_parse(struct slice line, struct standby_record *r, msec_t *all_
         return successor_parse(line, &r->successor);
     if (slice_skip(&line, "heard "))
         return heard_parse(line, all_heard_ms);
-    return line.size < HOST_SIZE && standby_nodes_parse_setting(&r->nodes, line, *all_heard_ms);
+    return line.size < HOST_SIZE && standby_nodes_parse_address(&r->nodes, line, *all_heard_ms);
 }
 
 static enum err lines_parse(struct slice lines, struct standby_record *r)

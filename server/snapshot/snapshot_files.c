@@ -230,7 +230,9 @@ static void standby_nodes_append(struct node *n, struct buf *text)
 {
     struct standby_nodes nodes = {};
 
-    (void)standby_watch_list(n, &nodes);
+    if (!standby_watch_list(n, &nodes)) /* a standby node keeps no times */
+        for (size_t i = 0; i < nodes.count; i++)
+            nodes.all[i].heard_ms = STANDBY_IN_CONTACT;
     standby_nodes_format_settings(&nodes, SETTINGS_BYTES_ENOUGH, text);
     standby_nodes_fini(&nodes);
 }

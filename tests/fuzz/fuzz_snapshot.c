@@ -93,6 +93,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)settings_parse(rest);
     group_info_parse(rest, &(struct group_info){.count = 0});
     group_info_list_standby(rest, &standby);
+    standby_nodes_parse_settings(&standby, rest);
     standby_nodes_fini(&standby);
     while (answer_read(&s, &r) == OK) {
         (void)answer_info(&r, "role");

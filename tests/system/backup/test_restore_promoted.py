@@ -476,6 +476,31 @@ def _() -> None:
         equal(len(json.loads(repository.run("list", "--json"))["backups"]), 2)
 
 
+@test("without an archive, a backup that the old region takes after a promotion is not silently the latest either", seconds=240)
+def _() -> None:
+    repository = Repository()
+    with RegionCluster(shards=1) as r:
+        write(r, "east")
+        r.wait_caught_up()
+        r.cut_off(r.west)
+        wait_until(lambda: r.east[0].state()["region_standby_nodes_reachable"] == "0", 60, "the standby is out of reach")
+        repository.backup(r.east[0])
+        equal(keys(repository), "east")
+        r.promote("--ignore-active")
+        write(r, "west")
+        equal(keys(repository), "east", "this backup is from before the promotion")
+
+        repository.backup(r.east[0])
+        refused(repository, RUNNING)
+        true(RUNNING in repository.run("verify", status=1), "verify agrees")
+        r.west[0].restart()     # it no longer knows when it was promoted
+        wait_until(lambda: r.west[0].state().get("region_active_since_exact") == "0", 60, "the promoted master is back")
+        refused(repository, RUNNING)
+        lock(r.west[0])
+        refused(repository, LOST_CONTACT)
+        equal(keys(repository, "--allow-incomplete"), "east")
+
+
 @test("verify reports a region that has become active and has a backup, but does not archive", seconds=240)
 def _() -> None:
     repository = archive_in_east(r := RegionCluster(shards=1))

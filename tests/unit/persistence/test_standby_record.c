@@ -78,6 +78,23 @@ START_TEST(standby_record__refuses_a_later_format_and_malformed_lines)
 }
 END_TEST
 
+START_TEST(standby_nodes__keep_their_times_in_the_settings_of_a_backup)
+{
+    static const char lines[] = "standby-node a:1\nstandby-node-tls a:2\nstandby-heard 500\nstandby-node b:1\n";
+    struct standby_nodes nodes = {};
+    struct buf text = {};
+
+    standby_nodes_parse_settings(&nodes, slice_str(lines));
+    ck_assert_uint_eq(nodes.count, 2);
+    expect_node(&nodes.all[0], "a", 1, 2, 500);
+    expect_node(&nodes.all[1], "b", 1, 0, STANDBY_IN_CONTACT);
+    standby_nodes_format_settings(&nodes, SIZE_MAX, &text);
+    ck_assert(slice_equal(buf_slice(&text), slice_str(lines)));
+    buf_free(&text);
+    standby_nodes_fini(&nodes);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -85,5 +102,6 @@ int main(void)
     tcase_add_test(tests, standby_record__reads_format_1_with_one_time_for_all_nodes);
     tcase_add_test(tests, standby_record__writes_format_2_as_it_reads_it);
     tcase_add_test(tests, standby_record__refuses_a_later_format_and_malformed_lines);
+    tcase_add_test(tests, standby_nodes__keep_their_times_in_the_settings_of_a_backup);
     return suite_run("standby_record", tests);
 }

@@ -4,6 +4,7 @@
 #include "tools/snapshot/client/parts.h"
 
 #include "base/timestamp.h"
+#include "persistence/timeline/generations.h"
 #include "persistence/timeline/ranges.h"
 #include "persistence/timeline/unarchived.h"
 #include "persistence/timeline/stale.h"
@@ -44,9 +45,11 @@ static bool shows_owner(const struct listing *l, size_t owner)
 /* After this time, only the running nodes can tell whether the archive is that of the active region. 0: there is no such time. */
 static msec_t standby_silent_ms(const struct catalog *c, size_t owner)
 {
-    const msec_t silent_ms = standby_contact_until_ms(c, owner);
+    struct standby_contact contact;
 
-    return silent_ms != STANDBY_IN_CONTACT && standby_contact_doubt_at(c, owner, INT64_MAX) == NULL ? silent_ms : 0;
+    standby_contact_find(c, owner, generations_newest(c, owner), &contact);
+    standby_contact_fini(&contact);
+    return contact.until_ms != STANDBY_IN_CONTACT && standby_contact_doubt_at(c, owner, INT64_MAX) == NULL ? contact.until_ms : 0;
 }
 
 /* ---- Text ---- */

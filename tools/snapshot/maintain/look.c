@@ -7,6 +7,7 @@
 #include "base/timestamp.h"
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/ranges.h"
+#include "persistence/timeline/verdict.h"
 #include "tools/snapshot/backup/report.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
@@ -269,6 +270,21 @@ static void verify_gaps(struct verify *v, size_t owner)
     ranges_free(&ranges);
 }
 
+/* Without an archive, later writes are no gap. A newest backup that a restore would refuse is one. */
+static void verify_region(struct verify *v, size_t owner)
+{
+    const struct catalog_owner *o = &v->catalog->owners[owner];
+    struct judge *judge = judge_new(v->catalog, owner);
+    struct lacks lacks;
+
+    verdict_of_region(judge, o->newest->manifest.time_ms, &lacks);
+    judge_free(judge);
+    if (lacks.first == LACK_NONE)
+        return;
+    printf("gap:owner %s, backup %s: %s\n", o->id, o->newest->name, lacks.reason);
+    v->open_gaps++;
+}
+
 /* Whether an owner without a backup has data that a restore would need, and may still be running. */
 static bool needs_restores(const struct catalog *c, size_t owner)
 {
@@ -360,6 +376,8 @@ static enum err verify_all(struct verify *v, const char *name)
         }
         if (c->log_damage == NULL && catalog_archives(c, i))
             verify_gaps(v, i);
+        else if (c->owners[i].newest != NULL)
+            verify_region(v, i);
         if (restore && strcmp(name, "latest") == 0)
             verify_restore(v, name, i);
     }

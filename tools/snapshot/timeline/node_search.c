@@ -231,8 +231,7 @@ static void backup_standby_add(const struct node_search *s, struct standby_nodes
         struct buf settings = {};
 
         if (stored_read_small(s->catalog->stored, &newest->manifest.nodes[i], SETTINGS_PATH, &settings) == OK)
-            for (struct slice lines = buf_slice(&settings); lines.size > 0;)
-                (void)standby_nodes_parse_setting(&listed, slice_take(&lines, '\n'), 0);
+            standby_nodes_parse_settings(&listed, buf_slice(&settings));
         standby_nodes_merge(out, &listed, s->contact->until_ms);
         standby_nodes_fini(&listed);
         buf_free(&settings);

@@ -417,16 +417,23 @@ static enum err handover_check(const struct planning *p, bool is_last)
     return OK;
 }
 
-/* A region that is cut off goes on taking backups after a promotion. The nodes are asked only if the standby was silent at that time. */
+/*
+ * A region that is cut off goes on taking backups after a promotion. The nodes are asked only if the standby may have been silent at that
+ * time, or if the operator has named one.
+ */
 static enum err latest_backup_check(const struct planning *p)
 {
     const msec_t time_ms = p->backup->manifest.time_ms;
+    const bool names_source = p->o->access.logs_in && !p->o->access.is_target;
+    struct standby_contact contact;
     struct judge *judge;
     struct lacks lacks;
 
     if (p->o->is_inspection)
         return OK;
-    if (p->backup->is_doubtful || standby_contact_until_ms(p->c, p->owner) < time_ms)
+    standby_contact_find(p->c, p->owner, generations_newest(p->c, p->owner), &contact);
+    standby_contact_fini(&contact);
+    if (names_source || p->backup->is_doubtful || contact.until_ms < time_ms || contact.is_unrecorded)
         running_ask_standby(p->plan->catalog, p->owner, p->o->access, time_ms);
     judge = judge_new(p->c, p->owner);
     verdict_of_region(judge, time_ms, &lacks);
@@ -434,9 +441,9 @@ static enum err latest_backup_check(const struct planning *p)
     if (lacks.first == LACK_NONE)
         return OK;
     if (!p->o->allow_incomplete)
-        return err_set(ERR_INVALID, "backup %s may be of a replaced region, so name a backup, or add --allow-incomplete: %s",
+        return err_set(ERR_INVALID, "backup %s may be of a replaced region, so name an earlier one, or add --allow-incomplete: %s",
                        p->backup->name, lacks.reason);
-    fprintf(stderr, "warning: %s\n", lacks.reason);
+    fprintf(stderr, "warning: backup %s may be of a replaced region: %s\n", p->backup->name, lacks.reason);
     return OK;
 }
 
