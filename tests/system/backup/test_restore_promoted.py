@@ -496,9 +496,19 @@ def _() -> None:
         r.west[0].restart()     # it no longer knows when it was promoted
         wait_until(lambda: r.west[0].state().get("region_active_since_exact") == "0", 60, "the promoted master is back")
         refused(repository, RUNNING)
-        lock(r.west[0])
+        lock(west := r.west[0])
         refused(repository, LOST_CONTACT)
         equal(keys(repository, "--allow-incomplete"), "east")
+
+        with west.dial() as c:
+            c.pipeline([("AUTH", "secret"), ("CONFIG", "SET", "requirepass", "")])
+        r.reconnect(r.west)
+        r.wait_caught_up()
+        r.switchover()
+        r.settle()
+        refused(repository, RUNNING)
+        repository.backup(r.east[0])
+        equal(keys(repository), "east west")
 
 
 @test("verify reports a region that has become active and has a backup, but does not archive", seconds=240)

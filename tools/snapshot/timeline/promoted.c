@@ -30,19 +30,31 @@ void promoted_note_node(struct promoted_evidence *e, const struct answer *info, 
     e->knows_all |= answer_info_is(info, "region_rehearsal", "1");
 }
 
-/* Only the first masters of a generation know when it began, and only until they restart. The others tell a later time. */
-void promoted_note_master(struct promoted_evidence *e, const struct answer *info, const char *address, msec_t received_ms)
+static void master_add(struct promoted_evidence *e, const char *address, msec_t told_ms, msec_t received_ms)
 {
-    const msec_t since_ms = answer_info_number(info, "region_active_since_ms"), told_ms = since_ms > 0 ? since_ms : INT64_MAX;
     const bool is_first = e->master[0] == '\0';
 
-    e->is_exact |= answer_info_is(info, "region_active_since_exact", "1");
     if (is_first || received_ms < e->received_ms)
         e->received_ms = received_ms;
     if (is_first || told_ms < e->told_ms) {
         e->told_ms = told_ms;
         snprintf(e->master, sizeof e->master, "%s", address);
     }
+}
+
+/* Only the first masters of a generation know when it began, and only until they restart. The others tell a later time. */
+void promoted_note_master(struct promoted_evidence *e, const struct answer *info, const char *address, msec_t received_ms)
+{
+    const msec_t since_ms = answer_info_number(info, "region_active_since_ms");
+
+    e->is_exact |= answer_info_is(info, "region_active_since_exact", "1");
+    master_add(e, address, since_ms > 0 ? since_ms : INT64_MAX, received_ms);
+}
+
+void promoted_note_return(struct promoted_evidence *e, const char *address, msec_t received_ms)
+{
+    if (received_ms != INT64_MAX)
+        master_add(e, address, INT64_MAX, received_ms);
 }
 
 /* ---- Nodes that have not told ---- */

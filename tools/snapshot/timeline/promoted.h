@@ -24,6 +24,9 @@ void promoted_note_node(struct promoted_evidence *e, const struct answer *info, 
 /* Notes a master of a generation that the repository lacks. */
 void promoted_note_master(struct promoted_evidence *e, const struct answer *info, const char *address, msec_t received_ms);
 
+/* Notes a master of the repository's own region, which is active again. It matters only if it has given up a part of the stored log. */
+void promoted_note_return(struct promoted_evidence *e, const char *address, msec_t received_ms);
+
 struct promoted_question {
     msec_t until_ms;        /* the moment that matters; INT64_MAX: the end of the archive */
     bool is_active_missing; /* the archive is overdue, and no node has explained that */

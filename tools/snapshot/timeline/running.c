@@ -247,9 +247,12 @@ static bool node_judge(void *search, const struct answer *info, const char *addr
         return false;
     if (!answer_info_is(info, "role", "master") || answer_info_is(info, "region_role", "standby"))
         return true;
-    if (is_promoted(s, info, history) && has_more_log(&c->histories[history], end, info) &&
-        (uint64_t)answer_info_number(info, "region_generation") > newest)
-        promoted_note_master(&s->evidence, info, address, standby_contact_received_ms(c, history, end));
+    if (c->histories[history].generation.number != 0 && (uint64_t)answer_info_number(info, "region_generation") > newest) {
+        if (!is_promoted(s, info, history))
+            promoted_note_return(&s->evidence, address, standby_contact_received_ms(c, history, end));
+        else if (has_more_log(&c->histories[history], end, info))
+            promoted_note_master(&s->evidence, info, address, standby_contact_received_ms(c, history, end));
+    }
     if (has_only_backups(s, history) && answer_info_is(info, "archive_enabled", "0") && answer_info_is(info, "archive_restorable", "0"))
         history_mark(&s->catalog->histories[history], address);
     s->has_archiving_master |= answer_info_is(info, "archive_enabled", "1");
