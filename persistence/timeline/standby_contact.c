@@ -215,6 +215,7 @@ static void backup_contact_find(const struct generation *g, struct standby_conta
     for (size_t i = 0; i < out->nodes.count; i++)
         out->nodes.all[i].heard_ms = later_of(out->nodes.all[i].heard_ms, g->began_ms);
     out->replacement_ms = g->number > 1 ? g->began_ms : 0;
+    out->is_unrecorded = out->nodes.count == 0 && b->settings.generation.confirmed_ms == 0;
     if (out->nodes.count > 0)
         enough_silent_find(b->manifest.count, out);
 }

@@ -162,10 +162,11 @@ static void promotion_report(struct catalog *c, const struct node_search *s, con
     struct catalog_promotion *p = &c->owners[s->owner].unrecorded;
 
     p->since_ms = e->is_exact || e->told_ms < passive_ms ? e->told_ms : passive_ms;
-    snprintf(p->reason, sizeof p->reason,
-             "the master at %s is running and has not archived here since its region became active, so its writes are not "
-             "restored. Use that region's repository, or give it a working archive-repository and take a backup",
-             e->master);
+    snprintf(
+        p->reason, sizeof p->reason,
+        "the master at %.200s is running and has not archived here since its region became active, so its writes are not "
+        "restored. Use that region's repository, or take a backup of it. If you use an archive, first give it a working archive-repository",
+        e->master);
     for (struct catalog_history *h = c->histories; h != c->histories + c->history_count; h++)
         if (h->owner == s->owner && h->generation.number == newest)
             h->doubt = (struct catalog_doubt){};
