@@ -123,8 +123,8 @@ static void suspicion_report(const struct suspicion *found, bool is_active_gone,
         snprintf(silence, sizeof silence, "%s", is_active_gone ? "has outlived the active region" : "is cut off from the active region");
     p->since_ms = found->heard_ms;
     snprintf(p->reason, sizeof p->reason,
-             "the standby node at %.160s %s. It cannot be asked, because it needs a password or TLS or does not reply. If it has been "
-             "promoted, its writes are not restored. To find out, " NODE_SEARCH_ADVICE,
+             "the standby node at %.130s %s. It cannot be asked, because it needs a password or TLS or does not reply. If it has been "
+             "promoted, its writes are not restored. To find out, " NODE_SEARCH_ADVICE ". If it hangs, restart it",
              found->address, silence);
 }
 
