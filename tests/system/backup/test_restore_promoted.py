@@ -466,6 +466,7 @@ def _() -> None:
         repository.backup(r.east[0])
         wait_archived(r)
         refused(repository, RUNNING)
+        true("the last before the standby fell silent" in repository.run("prune", "--keep-last=1"), "prune keeps the earlier backup")
         r.exchange_roles()
         r.reconnect(r.west)
         wait_until(lambda: "(possibly replaced region)" in repository.run("list"), 60, "the old master records the promotion", 0.5)

@@ -10,8 +10,10 @@
 #include "tools/snapshot/client/parts.h"
 
 #include "base/alloc.h"
+#include "persistence/timeline/generations.h"
 #include "persistence/timeline/sources.h"
 #include "persistence/timeline/stale.h"
+#include "persistence/timeline/standby_contact.h"
 #include "tools/snapshot/maintain/prune_guard.h"
 #include "tools/snapshot/maintain/prune_plan.h"
 #include "tools/snapshot/repository/file_check.h"
@@ -40,7 +42,7 @@ struct prune {
     struct catalog *catalog;
     size_t only; /* an owner; CATALOG_NONE: all */
     bool *stays; /* by backup */
-    bool *is_last_of_original; /* by backup: it stays only because the later ones may be of a copy */
+    const char **remarks; /* by backup: why it stays although no rule keeps it; NULL: there is nothing to say */
     bool *chosen, *needs_base; /* as in struct archived_pruned */
     char (*used)[MANIFEST_ID_BYTES + 1]; /* ids of files that are named by what stays; sorted */
     size_t used_count, used_room;
@@ -214,11 +216,38 @@ static bool may_be_last_of_original(const struct catalog *c, const struct catalo
     return next != NULL && !b->superseded && originals_may_be_copy(c, b, next);
 }
 
+static void keep_besides(struct prune *p, const struct catalog_backup *b, const char *remark)
+{
+    const size_t i = (size_t)(b - p->catalog->backups);
+
+    if (!p->stays[i])
+        p->remarks[i] = remark;
+    p->stays[i] = true;
+}
+
 static void keep_originals(struct prune *p)
 {
     for (size_t i = 0; i < p->catalog->backup_count; i++)
         if (!p->stays[i] && may_be_last_of_original(p->catalog, &p->catalog->backups[i]))
-            p->stays[i] = p->is_last_of_original[i] = true;
+            keep_besides(p, &p->catalog->backups[i], " (the last before a reboot or move, because later ones may be of a copy)");
+}
+
+/* A standby that has fallen silent may have been promoted. The region that a promotion has replaced is silent from the start. */
+static void keep_last_in_contact(struct prune *p, size_t owner)
+{
+    const struct catalog *c = p->catalog;
+    const struct catalog_backup *newest = c->owners[owner].newest, *last = NULL;
+    struct standby_contact contact;
+
+    standby_contact_find(c, owner, generations_newest(c, owner), &contact);
+    standby_contact_fini(&contact);
+    if (newest == NULL || contact.until_ms >= newest->manifest.time_ms || contact.until_ms <= contact.replacement_ms)
+        return;
+    for (const struct catalog_backup *b = c->backups; b != newest && b->manifest.time_ms <= contact.until_ms; b++)
+        if (catalog_same_series(c, b, newest))
+            last = b;
+    if (last != NULL)
+        keep_besides(p, last, " (the last before the standby fell silent, because later ones may be of a replaced region)");
 }
 
 static void choose(struct prune *p)
@@ -392,6 +421,8 @@ static enum err decide(struct prune *p)
         keep_bases(p);
     if (!delete_all && !force)
         keep_originals(p);
+    for (size_t owner = 0; owner < c->owner_count && !delete_all && !force; owner++)
+        keep_last_in_contact(p, owner);
     for (size_t i = 0; i < c->backup_count; i++)
         if (p->stays[i])
             TRY(use_files(p, &c->backups[i].manifest));
@@ -465,7 +496,7 @@ static enum err prune_all(struct prune *p)
 
     TRY(choose_owner(p));
     p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
-    p->is_last_of_original = xcalloc(c->backup_count + 1, sizeof *p->is_last_of_original);
+    p->remarks = xcalloc(c->backup_count + 1, sizeof *p->remarks);
     p->chosen = xcalloc(c->backup_count + 1, sizeof *p->chosen);
     p->needs_base = xcalloc(c->history_count + 1, sizeof *p->needs_base);
     e = decide(p);
@@ -477,7 +508,7 @@ static enum err prune_all(struct prune *p)
     for (size_t i = 0; i < c->backup_count; i++) {
         printf("%s %s of %s%s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
                c->owners[c->backups[i].owner].id,
-               p->is_last_of_original[i] ? " (the last before a reboot or move, because later ones may be of a copy)" : "");
+               p->remarks[i] != NULL ? p->remarks[i] : "");
         if (!p->stays[i] && !dry_run)
             TRY(repository_remove(p->repository, c->backups[i].name));
     }
@@ -514,7 +545,7 @@ static enum err prune(const char **words, size_t count)
     pruned_fini(&p.record);
     buf_free(&p.plan.text);
     free(p.stays);
-    free(p.is_last_of_original);
+    free(p.remarks);
     free(p.chosen);
     free(p.needs_base);
     free(p.used);
