@@ -60,6 +60,14 @@ void generations_settle(struct catalog *c)
     }
 }
 
+const struct catalog_doubt *generations_doubt_at(const struct catalog *c, size_t owner, msec_t time_ms)
+{
+    for (const struct catalog_history *h = c->histories; h != c->histories + c->history_count; h++)
+        if (h->owner == owner && h->doubt.from_ms != 0 && time_ms >= h->doubt.from_ms && !generations_superseded(h, time_ms))
+            return &h->doubt;
+    return NULL;
+}
+
 bool generations_left_behind(const struct catalog *c, const struct catalog_backup *b, msec_t time_ms)
 {
     if (b->manifest.cluster && !b->partial) /* each shard finds an earlier backup by itself if it needs one */

@@ -21,6 +21,9 @@ static inline bool generations_superseded(const struct catalog_history *h, msec_
     return h->superseded_ms != 0 && time_ms >= h->superseded_ms;
 }
 
+/* Finds the doubt whether another region was active at that time. NULL: there is none. */
+const struct catalog_doubt *generations_doubt_at(const struct catalog *c, size_t owner, msec_t time_ms);
+
 /* Whether a backup has writes that the region which was active at that time never received. */
 bool generations_left_behind(const struct catalog *c, const struct catalog_backup *b, msec_t time_ms);
 

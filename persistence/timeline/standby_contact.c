@@ -384,14 +384,6 @@ void standby_contact_find_doubts(struct catalog *c)
         free(g.runs);
     }
     for (struct catalog_backup *b = c->backups; b != c->backups + c->backup_count; b++)
-        b->is_doubtful = b->damage == NULL && standby_contact_doubt_at(c, b->owner, b->manifest.time_ms) != NULL;
+        b->is_doubtful = b->damage == NULL && generations_doubt_at(c, b->owner, b->manifest.time_ms) != NULL;
     err_clear();
-}
-
-const struct catalog_doubt *standby_contact_doubt_at(const struct catalog *c, size_t owner, msec_t time_ms)
-{
-    for (const struct catalog_history *h = c->histories; h != c->histories + c->history_count; h++)
-        if (h->owner == owner && h->doubt.from_ms != 0 && time_ms >= h->doubt.from_ms && !generations_superseded(h, time_ms))
-            return &h->doubt;
-    return NULL;
 }

@@ -39,7 +39,4 @@ msec_t standby_contact_received_ms(const struct catalog *c, size_t history, lsn_
  */
 void standby_contact_find_doubts(struct catalog *c);
 
-/* NULL: no doubt concerns this moment. */
-const struct catalog_doubt *standby_contact_doubt_at(const struct catalog *c, size_t owner, msec_t time_ms);
-
 #endif

@@ -12,7 +12,6 @@
 #include "persistence/timeline/generations.h"
 #include "persistence/timeline/outbid.h"
 #include "persistence/timeline/stale.h"
-#include "persistence/timeline/standby_contact.h"
 #include "persistence/timeline/takeover.h"
 #include "persistence/timeline/way.h"
 
@@ -406,7 +405,7 @@ static void promotion_check(struct judge *j, const struct question *q)
 
 static void doubts_check(struct judge *j, msec_t time_ms)
 {
-    const struct catalog_doubt *doubt = standby_contact_doubt_at(j->catalog, j->owner, time_ms);
+    const struct catalog_doubt *doubt = generations_doubt_at(j->catalog, j->owner, time_ms);
     char time[TIMESTAMP_TEXT_MAX];
 
     if (doubt == NULL)

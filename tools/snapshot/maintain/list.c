@@ -49,7 +49,7 @@ static msec_t standby_silent_ms(const struct catalog *c, size_t owner)
 
     standby_contact_find(c, owner, generations_newest(c, owner), &contact);
     standby_contact_fini(&contact);
-    return contact.until_ms != STANDBY_IN_CONTACT && standby_contact_doubt_at(c, owner, INT64_MAX) == NULL ? contact.until_ms : 0;
+    return contact.until_ms != STANDBY_IN_CONTACT && generations_doubt_at(c, owner, INT64_MAX) == NULL ? contact.until_ms : 0;
 }
 
 /* ---- Text ---- */
