@@ -171,6 +171,18 @@ static void peers_note(const struct region *r, struct archive_notes *notes)
     }
 }
 
+/* The history of a run of version 0.8 promises neither notes nor a standby record. */
+static void promises_remove(struct life *l, const struct archive_run *run)
+{
+    char path[VFS_PATH_MAX];
+    struct history h;
+
+    archive_path(run, ARCHIVE, path);
+    check(history_load(&l->disk->vfs, path, &h) == OK);
+    h.boot[0] = '\0';
+    check(history_save(&l->disk->vfs, path, &h) == OK);
+}
+
 /* A run begins where the archive of the nearest ancestor ends, if the log still reaches that. */
 static void run_begin(struct life *l, struct shard *s)
 {
@@ -189,6 +201,8 @@ static void run_begin(struct life *l, struct shard *s)
     run->reached = run->begun;
     memcpy(run->replid, s->term->history.replid, sizeof run->replid);
     check(archive_begin(&l->disk->vfs, ARCHIVE, run, &s->term->history) == OK);
+    if (l->o.version_0_8)
+        promises_remove(l, run);
 }
 
 static void standby_save(struct life *l, const struct region *r, const struct archive_run *run)
