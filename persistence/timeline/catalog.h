@@ -89,8 +89,9 @@ struct catalog_backup {
     char name[MANIFEST_NAME_MAX];
     char *damage; /* NULL: none. Otherwise what is wrong, and the fields below are not valid */
     struct manifest manifest;
-    struct settings settings; /* of its first node */
-    size_t *histories;        /* by node */
+    struct settings settings;     /* of its first node */
+    struct standby_nodes standby; /* as those settings list them */
+    size_t *histories;            /* by node */
     size_t owner;
     bool partial;     /* of one shard of a cluster that has more */
     bool superseded;  /* it is never the latest: it was taken in a region that had been replaced, or is outdated */

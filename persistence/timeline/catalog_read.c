@@ -78,12 +78,26 @@ static bool is_partial(const struct manifest *m)
     return memchr(owned, false, sizeof owned) != NULL;
 }
 
+/* Backups of early versions have no settings. */
+static enum err settings_read(const struct catalog *c, struct catalog_backup *b)
+{
+    struct buf text = {};
+    const enum err e = stored_read_small(c->stored, &b->manifest.nodes[0], SETTINGS_PATH, &text);
+
+    if (e == OK) {
+        b->settings = settings_parse(buf_slice(&text));
+        standby_nodes_parse_settings(&b->standby, buf_slice(&text));
+    }
+    buf_free(&text);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 static enum err backup_read(struct catalog *c, struct catalog_backup *b)
 {
     const struct manifest *m = &b->manifest;
 
     TRY(stored_load(c->stored, b->name, &b->manifest));
-    TRY(stored_read_settings(c->stored, &m->nodes[0], &b->settings));
+    TRY(settings_read(c, b));
     b->partial = is_partial(m);
     b->histories = xcalloc(m->count, sizeof *b->histories);
     for (size_t i = 0; i < m->count; i++) {
@@ -514,6 +528,7 @@ void catalog_free(struct catalog *c)
         return;
     for (size_t i = 0; i < c->backup_count; i++) {
         manifest_free(&c->backups[i].manifest);
+        standby_nodes_fini(&c->backups[i].standby);
         free(c->backups[i].histories);
         free(c->backups[i].damage);
     }

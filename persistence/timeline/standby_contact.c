@@ -205,13 +205,11 @@ static void contact_find(const struct generation *g, struct standby_contact *out
 static void backup_contact_find(const struct generation *g, struct standby_contact *out)
 {
     const struct catalog_backup *b = g->catalog->owners[g->owner].newest;
-    struct buf settings = {};
 
     if (b == NULL || g->number == 0 || b->settings.generation.number != g->number)
         return;
-    if (stored_read_small(g->catalog->stored, &b->manifest.nodes[0], SETTINGS_PATH, &settings) == OK) /* the catalog has read it before */
-        standby_nodes_parse_settings(&out->nodes, buf_slice(&settings));
-    buf_free(&settings);
+    for (size_t i = 0; i < b->standby.count; i++)
+        standby_nodes_add(&out->nodes, b->standby.all[i]);
     for (size_t i = 0; i < out->nodes.count; i++)
         out->nodes.all[i].heard_ms = later_of(out->nodes.all[i].heard_ms, g->began_ms);
     out->replacement_ms = g->number > 1 ? g->began_ms : 0;
